@@ -29,7 +29,10 @@ pub use kind::Kind;
 pub use precautions::Precautions;
 
 /// Every drill. To add one, write its folder, and name it here and in `plan::drills`.
-pub const DRILLS: &[&Drill] = &[
+pub const DRILLS: &[&Drill] = TABLE;
+
+// Without the static, each crate that names the constant would compile all code behind it again.
+static TABLE: &[&Drill] = &[
     &mirror::DRILL,
     &backup::DRILL,
     &recovery::DRILL,

@@ -1,31 +1,13 @@
-//! `milena schema`, the serialisers of `milena-client`, and `milena consume --decode`, on one
-//! server.
+//! `milena schema` and `milena consume --decode`, on one server.
 
-use milena_client::registry::{
-    Deserializer, Format, Registry, RegistryError, SchemaId, SchemaSource, Serializer, Version,
-};
+use milena_client::registry::{Format, Registry, SchemaSource};
 use milena_client::{
     Client, ClientConfig, Header, Producer, ProducerConfig, ProducerRecord, TopicName,
 };
 use milena_runtime::Runtime;
-use serde::{Deserialize, Serialize};
 
 use crate::support::session::Session;
 use crate::support::{Scratch, milena};
-
-#[derive(Debug, PartialEq, Serialize, Deserialize)]
-struct Order {
-    id: i32,
-    size: Size,
-    #[serde(skip_serializing)]
-    note: Option<String>,
-}
-
-#[derive(Debug, PartialEq, Serialize, Deserialize)]
-enum Size {
-    Small,
-    Large,
-}
 
 /// Runs `milena schema`, checks its exit code and that it prints `expected`.
 #[track_caller]
@@ -82,40 +64,8 @@ fn schema_files() -> Scratch {
 
 async fn write_records(runtime: Runtime, broker: &str, url: &str) {
     let registry = Registry::new(&runtime, url.parse().unwrap());
-    let order = |id, note: Option<&str>| Order {
-        id,
-        size: Size::Large,
-        note: note.map(String::from),
-    };
-    let avro = Serializer::of_version(&registry, "orders-value", Version::Number(1))
-        .await
-        .unwrap();
     let source = SchemaSource::new(Format::Json, r#"{"properties":{"id":{"minimum":1}}}"#);
-    let json = Serializer::register(&registry, "a/b c", &source)
-        .await
-        .unwrap();
-    assert!(matches!(
-        json.serialize(&order(0, None)),
-        Err(RegistryError::Data(_))
-    ));
-    let [avro, json] =
-        [avro, json].map(|serializer| serializer.serialize(&order(7, None)).unwrap());
-    assert_eq!(avro[..], [0, 0, 0, 0, 2, 14, 2]);
-
-    let plain = Deserializer::new(&registry);
-    assert_eq!(plain.deserialize(&avro).await, Ok(order(7, None)));
-    assert_eq!(plain.deserialize(&json).await, Ok(order(7, None)));
-    assert_eq!(
-        plain.deserialize::<Order>(b"text").await,
-        Err(RegistryError::NoSchemaId)
-    );
-    let newer =
-        Deserializer::with_reader(&registry, registry.schema(SchemaId::Id(3)).await.unwrap())
-            .unwrap();
-    assert_eq!(
-        sendable(newer.deserialize(&avro)).await,
-        Ok(order(7, Some("none")))
-    );
+    assert_eq!(registry.register("a/b c", &source).await, Ok(5));
 
     let client = Client::new(
         &runtime,
@@ -125,8 +75,8 @@ async fn write_records(runtime: Runtime, broker: &str, url: &str) {
     let producer = Producer::new(&client, ProducerConfig::default());
     let mut records = [
         "text".into(),
-        avro,
-        json,
+        "\0\0\0\0\x02\x0e\x02".into(),
+        "\0\0\0\0\x05{\"id\":7,\"size\":\"Large\"}".into(),
         "\x08\x05".into(),
         "\0\0\0\0c".into(),
     ]
@@ -138,11 +88,6 @@ async fn write_records(runtime: Runtime, broker: &str, url: &str) {
     for record in records {
         producer.send(record).await.unwrap().await.unwrap();
     }
-}
-
-/// Applications pass these futures to `tokio::spawn`.
-fn sendable<T: Send>(future: T) -> T {
-    future
 }
 
 #[test]

@@ -66,7 +66,10 @@ pub struct Registered {
 macro_rules! oracles {
     ($($folder:ident::$module:ident,)+) => {
         /// Every oracle. To add one, write its file and add it here and to its folder's `mod.rs`.
-        pub const ORACLES: &[Registered] = &[$(Registered {
+        pub const ORACLES: &[Registered] = TABLE;
+
+        // Without the static, each crate that names the constant would compile all oracles again.
+        static TABLE: &[Registered] = &[$(Registered {
             rule: $folder::$module::RULE,
             file: concat!("sim/checks/src/oracle/", stringify!($folder), "/", stringify!($module), ".rs"),
             watch: $folder::$module::watch,

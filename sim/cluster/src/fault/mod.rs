@@ -59,7 +59,10 @@ pub enum Chance {
 }
 
 /// Every family. To add one, write its file and add it here and to its folder's `mod.rs`.
-pub const FAMILIES: &[&Family] = &[
+pub const FAMILIES: &[&Family] = TABLE;
+
+// Without the static, each crate that names the constant would compile all code behind it again.
+static TABLE: &[&Family] = &[
     &process::kill::FAMILY,
     &process::power::FAMILY,
     &process::stop::FAMILY,

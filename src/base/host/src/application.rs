@@ -10,7 +10,7 @@ use crate::clock::SystemClock;
 use crate::entropy::SystemEntropy;
 use crate::lanes::Lanes;
 use crate::network::TcpNetwork;
-use crate::objects::RealStores;
+use crate::objects::default_stores;
 use crate::storage::FileStorage;
 
 /// A runtime over the tokio runtime of the caller, for clients in an ordinary application. It works
@@ -27,7 +27,7 @@ pub fn current() -> Runtime {
         clock: Arc::new(SystemClock::new()),
         network: Arc::new(TcpNetwork),
         storage: Arc::new(FileStorage),
-        objects: Arc::new(RealStores),
+        objects: default_stores(),
         tasks: Arc::new(Lanes {
             data: handle.clone(),
             control: handle,

@@ -11,13 +11,13 @@ use std::thread::JoinHandle;
 use std::time::{Duration, SystemTime};
 
 use milena_runtime::sync::oneshot;
-use milena_runtime::{BoxFuture, Lane, Runtime, Task, TaskHandle, Tasks};
+use milena_runtime::{BoxFuture, Lane, ObjectStores, Runtime, Task, TaskHandle, Tasks};
 use tokio::runtime::{Builder, Handle, Runtime as Tokio};
 
 use crate::clock::SystemClock;
 use crate::entropy::SystemEntropy;
 use crate::network::TcpNetwork;
-use crate::objects::RealStores;
+use crate::objects::default_stores;
 use crate::signals::ShutdownSignals;
 use crate::storage::FileStorage;
 use crate::usage::UsageReader;
@@ -90,7 +90,7 @@ impl Host {
             clock: Arc::new(SystemClock::new()),
             network: Arc::new(TcpNetwork),
             storage: Arc::new(FileStorage),
-            objects: Arc::new(RealStores),
+            objects: default_stores(),
             tasks: Arc::new(Lanes {
                 data: data.handle().clone(),
                 control: control_handle,
@@ -106,6 +106,12 @@ impl Host {
             control: Some(control),
             started: SystemTime::now(),
         })
+    }
+
+    /// Replaces the object stores. Handles that [`Host::runtime`] gave earlier keep the old ones.
+    pub fn with_object_stores(mut self, stores: impl ObjectStores) -> Host {
+        self.runtime.objects = Arc::new(stores);
+        self
     }
 
     /// The runtime handle for all code that runs on this host.

@@ -3,9 +3,9 @@
 //!
 //! A server starts a [`Host`]. A client in an ordinary tokio application uses [`current`].
 //!
-//! This is the only production crate that uses tokio's runtime, network and time, and the files and
-//! threads of std. It must not contain any of Kafka's rules, because the simulator never runs this
-//! code.
+//! Beside `milena-cloud`, this is the only production crate that uses tokio's runtime, network and
+//! time, and the files and threads of std. It must not contain any of Kafka's rules, because the
+//! simulator never runs this code.
 
 mod application;
 mod call_queue;

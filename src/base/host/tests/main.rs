@@ -6,5 +6,3 @@ mod contract;
 mod disk;
 mod lanes;
 mod network;
-#[cfg(feature = "cloud")]
-mod objects;

@@ -75,6 +75,9 @@ fn run(cli: Cli) -> Result<(), Problem> {
     };
 
     let host = host.map_err(|error| format!("cannot start: {error}"))?;
+    #[cfg(feature = "cloud")]
+    let host = host.with_object_stores(milena_cloud::Stores);
+
     let runtime = host.runtime();
     host.block_on(async {
         match cli.command {

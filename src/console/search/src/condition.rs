@@ -6,11 +6,11 @@
 
 use std::collections::BTreeMap;
 
-use milena_sql::filtering::{Content, field_types, plain_value};
 use milena_sql_core::ast::{Expr, Name};
 use milena_sql_core::{
     BoundExpr, Column, Context, Env, Scope, SqlError, SqlType, Value, parse_expression,
 };
+use milena_sql_formats::filtering::{Content, field_types, plain_value};
 use milena_types::{PartitionIndex, Timestamp};
 
 use crate::data::{Data, Decoded, Shown};

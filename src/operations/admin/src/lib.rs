@@ -9,6 +9,7 @@ pub mod keys;
 pub mod quotas;
 pub mod records;
 pub mod reply;
+#[cfg(feature = "registry")]
 pub mod schemas;
 pub mod tiering;
 pub mod topics;

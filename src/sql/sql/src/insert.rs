@@ -3,9 +3,9 @@
 use bytes::Bytes;
 use milena_sql_core::ast::{self, ColumnRole, SourceKind};
 use milena_sql_core::{Env, SqlError, SqlType, Value, constant};
+use milena_sql_formats::json_read::Parser;
 
 use crate::error::{Error, Result, refuse};
-use crate::format::json_read::Parser;
 use crate::plan::{Row, RowWriter};
 use crate::source::{Source, slot};
 

@@ -7,14 +7,13 @@
 //!
 //! # Inside
 //!
-//! The pure parts are the `catalogue`, the `plan` of a query with its topology, each `format`, and
-//! the scanner in `query`. A statement that changes the catalogue is tried on a copy (`prepare`),
-//! appended to the `log`, and applied by every server that reads it there.
+//! The pure parts are the `catalogue`, the `plan` of a query with its topology, and the scanner in
+//! `query`. A statement that changes the catalogue is tried on a copy (`prepare`), appended to the
+//! `log`, and applied by every server that reads it there.
 
 mod catalogue;
 mod cluster;
 mod error;
-mod format;
 mod harmless;
 mod insert;
 mod log;
@@ -32,8 +31,6 @@ mod source;
 mod tests;
 
 pub use error::Error;
-#[doc(hidden)]
-pub use format::filtering;
 pub use query::{Event, ResultColumn};
 pub use sandbox::Sandbox;
 pub use server::Server;

@@ -10,11 +10,11 @@ use milena_sql_core::ast::{
     ColumnDefinition, ColumnRole, CreateSource, Name, SourceKind, Statement,
 };
 use milena_sql_core::{Field, Parsed, SqlType};
+use milena_sql_formats::{Format, KnownSchemas, NameCase, Part, Writer, infer};
 use milena_streams::Topology;
 
 use crate::catalogue::{Applied, Catalogue, Command, Persistent, define};
 use crate::error::{Result, refuse};
-use crate::format::{Format, KnownSchemas, NameCase, Part, Writer, infer};
 use crate::plan::{KeyComparison, Plan, RowWriter, Surroundings, Target, topology};
 use crate::services::Services;
 use crate::settings::Properties;

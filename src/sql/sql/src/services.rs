@@ -6,9 +6,9 @@ use milena_client::{NewTopic, TopicName};
 use milena_runtime::BoxFuture;
 use milena_schema::{Schema, SchemaId};
 use milena_sql_core::Env;
+use milena_sql_formats::KnownSchemas;
 
 use crate::error::{Error, Result};
-use crate::format::KnownSchemas;
 
 /// A reader forgets its schemas when it has this many.
 const KNOWN_SCHEMAS_MAX: usize = 1000;

@@ -8,10 +8,10 @@ use milena_client::TopicName;
 use milena_http::Url;
 use milena_sql_core::ast::Statement;
 use milena_sql_core::{Context, Parsed, SqlError, parse};
+use milena_sql_formats::Format;
 use milena_streams::{Handler, StreamsConfig};
 
 use crate::error::{Error, Result, refuse};
-use crate::format::Format;
 use crate::harmless;
 use crate::source::topic_name;
 

@@ -3,10 +3,10 @@
 use milena_client::TopicName;
 use milena_sql_core::ast::{ColumnRole, SourceKind};
 use milena_sql_core::{Column, Field, SqlType, TimePattern};
+use milena_sql_formats::json_read::Wanted;
+use milena_sql_formats::{Encoding, Format, Part, TopicReader};
 
 use crate::error::{Error, Result, refuse};
-use crate::format::json_read::Wanted;
-use crate::format::{Encoding, Format, Part, TopicReader};
 
 /// A row starts with these: three always, and all five if the key has a window. The declared
 /// columns follow.

@@ -30,8 +30,14 @@ pub fn run(root: &Path, extent: Extent) -> Result<(), String> {
     step("tidy", || tidy_step(root))?;
     step("codegen", || codegen::run(root, true))?;
 
-    let clippy = "clippy --workspace --all-targets -- -Dwarnings";
-    step("clippy", || run_cargo(root, clippy))?;
+    if lints_while_building() {
+        // The other targets are among the tests.
+        let rest = "build --workspace --bench=* --test=beside_kafka --test=queue";
+        step("build of benchmarks and proofs", || run_cargo(root, rest))?;
+    } else {
+        let clippy = "clippy --workspace --all-targets -- -Dwarnings";
+        step("clippy", || run_cargo(root, clippy))?;
+    }
 
     let programs = step("build", || test::build(root))?;
     let long_programs = step("build of the sweeps", || {
@@ -53,8 +59,6 @@ pub fn run(root: &Path, extent: Extent) -> Result<(), String> {
         jobs.retain(|job| plain.tests.iter().all(|test| test.name != job.name));
     }
 
-    // This job holds cargo's lock, so it comes long after the doc tests, which need the lock too.
-    jobs.push(fuzz_job(root));
     jobs.extend(simulator_jobs(root, programs.binary("sim")?, commits));
     step("tests and seeds", || test::run_jobs(jobs))?;
 
@@ -76,6 +80,11 @@ pub fn tidy_step(root: &Path) -> Result<(), String> {
     }
 }
 
+/// Whether Clippy is the compiler, as in `.ci/run`. A pass of its own shares nothing with the build.
+fn lints_while_building() -> bool {
+    std::env::var_os("RUSTC_WORKSPACE_WRAPPER").is_some_and(|wrapper| wrapper == "clippy-driver")
+}
+
 fn step<T>(name: &str, work: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
     let started = Instant::now();
     println!("== {name}");
@@ -94,18 +103,6 @@ fn run_cargo(root: &Path, arguments: &str) -> Result<(), String> {
         Ok(status) => Err(format!("cargo {arguments} ended with {status}")),
         Err(error) => Err(format!("cargo: {error}")),
     }
-}
-
-/// Checks that the comparison with `kafka-protocol` compiles. It is in a separate workspace, which
-/// the other steps do not build.
-fn fuzz_job(root: &Path) -> Job {
-    let mut command = cargo::plain(root);
-    command
-        .args(["check", "--quiet", "--locked", "--all-targets"])
-        .args(["--manifest-path", "fuzz/Cargo.toml"])
-        .args(["--target-dir", "target"])
-        .args(["--package", "milena-differential"]);
-    Job::new("fuzz/differential compiles", Queue::Computing, command)
 }
 
 /// Runs the simulator on new seeds for every commit, and checks that the patches of the planted

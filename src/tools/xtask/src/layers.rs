@@ -35,8 +35,9 @@ const ROWS: &[&[&str]] = &[
 /// The simulated world, which only the simulator and tests may use.
 const WORLD: &str = "milena-world";
 /// The seam, and its real and simulated implementations. `milena-features` has no code.
-const TOKIO_USERS: [&str; 5] = [
+const TOKIO_USERS: [&str; 6] = [
     "milena-runtime",
+    "milena-cloud",
     "milena-host",
     WORLD,
     "milena-sim",

@@ -6,6 +6,7 @@ mod codegen;
 mod criterion;
 mod dist;
 mod docs;
+mod first_builds;
 mod layers;
 mod module_loops;
 mod qualify;

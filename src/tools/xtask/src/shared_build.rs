@@ -9,7 +9,7 @@ use std::process::Command;
 use crate::layers::Crate;
 
 /// What the aliases in `.cargo/config.toml` select.
-const ALIASES: [&str; 3] = [
+pub const ALIASES: [&str; 3] = [
     "-p milena --no-default-features --features console,shared-build",
     "-p milena-sim --features shared-build",
     "-p milena-xtask",
@@ -29,11 +29,18 @@ pub fn problems(root: &Path, crates: &[Crate]) -> Vec<String> {
         .iter()
         .map(|member| format!("-p {}", member.package()));
 
+    // A library that only the cloud clients or a connector use is not below the broker.
+    let shared = features(root, "-p milena-sim");
+
     let mut found = BTreeMap::new();
     for selection in aliases.into_iter().chain(tests) {
         for (package, selected) in features(root, &selection) {
             let wanted = &of_workspace[&package];
-            let may_differ = MAY_DIFFER.iter().any(|name| package.starts_with(name));
+            let may_differ = if package.starts_with("milena") {
+                MAY_DIFFER.iter().any(|name| package.starts_with(name))
+            } else {
+                !shared.contains_key(&package)
+            };
             if may_differ || selected.is_subset(wanted) {
                 continue;
             }
@@ -79,7 +86,8 @@ fn linked_only_elsewhere(root: &Path, alias: &str) -> Vec<String> {
     problems
 }
 
-fn features(root: &Path, selection: &str) -> Features {
+/// The packages that `cargo tree` lists for `selection`, each as "NAME vVERSION".
+pub fn features(root: &Path, selection: &str) -> Features {
     let tree = Command::new(env!("CARGO"))
         .args(["tree", "--prefix=none", "--format={p}|{f}", "--color=never"])
         .args(selection.split(' '))

@@ -4,7 +4,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::{docs, layers, module_loops, request_fields, shared_build, test_targets, yields};
+use crate::{
+    docs, first_builds, layers, module_loops, request_fields, shared_build, test_targets, yields,
+};
 
 /// The files that may use plain locks, atomics or thread-locals, because they implement the
 /// replacement for them, or because the order of their accesses changes no answer.
@@ -45,6 +47,7 @@ const PLAIN_LOCKS: &[&str] = &[
 /// The crates that implement the real or the simulated environment, and tools. They may use plain
 /// locks.
 const ENVIRONMENTS: &[&str] = &[
+    "src/base/cloud/",
     "src/base/host/",
     "src/tools/meter/",
     "src/tools/xtask/",
@@ -75,6 +78,7 @@ pub fn problems(root: &Path) -> Vec<String> {
 
     found.extend(request_fields::problems(root, &files));
     found.extend(shared_build::problems(root, &crates));
+    found.extend(first_builds::problems(root, &crates));
     found.extend(docs::dead_paths(root));
     found.extend(docs::unlisted_pages(root));
     found

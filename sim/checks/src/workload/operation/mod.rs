@@ -89,7 +89,10 @@ impl Operation {
 }
 
 /// Every operation. To add one, write its file and add it here and to its folder's `mod.rs`.
-pub const OPERATIONS: &[&Operation] = &[
+pub const OPERATIONS: &[&Operation] = TABLE;
+
+// Without the static, each crate that names the constant would compile all code behind it again.
+static TABLE: &[&Operation] = &[
     &topic::admin_requests::OPERATION,
     &placement::alter_brokers::OPERATION,
     &topic::alter_configs::OPERATION,

@@ -7,9 +7,9 @@ use milena_sql_core::ast::{
     ColumnDefinition, ColumnRole, CreateAs, CreateSource, Property, SourceKind,
 };
 use milena_sql_core::{SqlError, parse_duration};
+use milena_sql_formats::{Encoding, Format, Nullable};
 
 use crate::error::{Result, refuse};
-use crate::format::{Encoding, Format, Nullable};
 use crate::plan::Plan;
 use crate::settings::{DEFAULT_KEY_FORMAT, DEFAULT_VALUE_FORMAT, Properties};
 use crate::source::{

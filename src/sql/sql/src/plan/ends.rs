@@ -8,12 +8,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use milena_sql_core::ast::ColumnRole;
 use milena_sql_core::{BoundExpr, Env, SqlType, Value, cast};
+use milena_sql_formats::{KnownSchemas, Unread};
 use milena_streams::{BoxError, Processor, ProcessorContext, StreamRecord};
 
 use super::keys::{self, KeyCodec, KeyReader, KeyWriter};
 use super::{Plan, Problems, Raw, Row, RowReader, RowWriter};
 use crate::error::Result;
-use crate::format::{KnownSchemas, Unread};
 use crate::services::{Services, learn_schema};
 use crate::source::{Source, slot};
 

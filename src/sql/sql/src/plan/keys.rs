@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use milena_sql_core::{SqlType, Value};
+use milena_sql_formats::{Format, KnownSchemas, Part, Reader, Unread, Writer};
 use milena_streams::{BoxError, Serde};
 
 use super::Row;
 use crate::error::Result;
-use crate::format::{Format, KnownSchemas, Part, Reader, Unread, Writer};
 use crate::source::{KeyWindow, Source};
 
 /// When a query takes two keys in JSON, DELIMITED or PROTOBUF_NOSR for the same. These formats can

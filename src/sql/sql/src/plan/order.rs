@@ -4,11 +4,11 @@
 use milena_client::{Record, TopicName};
 use milena_schema::SchemaId;
 use milena_sql_core::ast::SourceKind;
+use milena_sql_formats::{KnownSchemas, Unread};
 use milena_streams::TopicLimits;
 
 use super::{Plan, Raw, Row, RowReader};
 use crate::error::Result;
-use crate::format::{KnownSchemas, Unread};
 use crate::source::{Source, slot};
 
 /// Reads the time of a record from the timestamp column of its source.

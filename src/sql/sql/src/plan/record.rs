@@ -8,10 +8,10 @@ use milena_batch::BorrowedRecord;
 use milena_client::{Header, Record};
 use milena_sql_core::ast::ColumnRole;
 use milena_sql_core::{TimePattern, Value};
+use milena_sql_formats::{KnownSchemas, Reader, TopicReader, Unread, Writer};
 
 use super::{Problems, Row};
 use crate::error::Result;
-use crate::format::{KnownSchemas, Reader, TopicReader, Unread, Writer};
 use crate::source::{KeyWindow, Source, slot};
 
 /// A record that is not parsed yet.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use milena_sql_core::Value;
 use milena_sql_core::ast::{self, JoinKind, SourceKind, WindowKind};
+use milena_sql_formats::KnownSchemas;
 use milena_streams::{
     BoxError, Builder, Format, GroupedStream, JoinWindows, Materialized, Origin, Serde,
     SessionWindows, Stream, Table, TimeWindows, Topology, Window, Windowed,
@@ -17,7 +18,6 @@ use super::order::TimeReader;
 use super::problems::origin_of;
 use super::{Grouping, Input, JoinStep, Plan, Rekey, Row, RowReader, Surroundings, Target};
 use crate::error::{Error, Result};
-use crate::format::KnownSchemas;
 use crate::source::{KeyWindow, slot};
 
 /// Without `GRACE PERIOD`, a window accepts records until a day after its start.

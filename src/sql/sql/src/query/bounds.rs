@@ -5,8 +5,8 @@ use std::ops::RangeInclusive;
 use bytes::Bytes;
 use milena_sql_core::ast::{ColumnRole, Comparison, Expr, ExprKind, SourceKind};
 use milena_sql_core::{Env, Scope, Value, constant, time_literal};
+use milena_sql_formats::Writer;
 
-use crate::format::Writer;
 use crate::plan::Raw;
 use crate::source::{Source, slot};
 

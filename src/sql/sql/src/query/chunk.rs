@@ -6,12 +6,12 @@ use std::ops::Range;
 use milena_batch::{Batch, Codecs, Limits, Record, Records};
 use milena_client::ClientError;
 use milena_schema::SchemaId;
+use milena_sql_formats::schema_id;
 
 use super::Bounds;
 use super::evaluator::Evaluator;
 use super::part::Part;
 use crate::error::Result;
-use crate::format::schema_id;
 use crate::plan::Raw;
 
 /// A chunk ends with the batch that gives it this many records. That is a few milliseconds of work,

@@ -9,9 +9,9 @@ use std::sync::Arc;
 
 use milena_schema::SchemaId;
 use milena_sql_core::Env;
+use milena_sql_formats::{KnownSchemas, Unread};
 
 use super::part::{Action, ENTRY_BYTES, Part};
-use crate::format::{KnownSchemas, Unread};
 use crate::plan::{Plan, Problems, Raw, Row, RowReader};
 
 pub struct Evaluator {

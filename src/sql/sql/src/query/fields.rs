@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use milena_client::Record;
 use milena_schema::{Form, Schema, SchemaId};
 use milena_sql_core::{SqlType, common_type};
+use milena_sql_formats::json_read::Parser;
+use milena_sql_formats::{Format, NameCase, infer, schema_id};
 
 use crate::error::{Error, Result};
-use crate::format::json_read::Parser;
-use crate::format::{Format, NameCase, infer, schema_id};
 use crate::services::Services;
 use crate::source::Source;
 

@@ -8,13 +8,13 @@ use milena_client::{Configured, Record, TopicName};
 use milena_schema::{Form, SchemaId};
 use milena_sql_core::Value;
 use milena_sql_core::ast::SourceKind;
+use milena_sql_formats::{KnownSchemas, Unread, as_text, decode};
 use milena_streams::{LimitsByTopic, TopicLimits};
 
 use super::tail::{Start, Tail};
 use super::tasks::{OUTPUT_BYTES, Tasks};
 use super::{Event, RECORDS_PER_TURN, Run, next_turn};
 use crate::error::Result;
-use crate::format::{KnownSchemas, Unread, as_text, decode};
 use crate::plan::{InputOrder, Plan, Problems, Target, topology};
 use crate::prepare::{check_inputs, likely_schemas};
 use crate::services::learn_schema;

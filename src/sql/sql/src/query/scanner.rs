@@ -12,6 +12,7 @@ use milena_client::Record;
 use milena_schema::SchemaId;
 use milena_sql_core::ast::{ColumnRole, SourceKind, WindowKind};
 use milena_sql_core::{Aggregate, Env, SqlType, Value};
+use milena_sql_formats::KnownSchemas;
 use milena_streams::WINDOWS_PER_RECORD_MAX;
 
 use super::RECORDS_PER_TURN;
@@ -19,7 +20,6 @@ use super::evaluator::Evaluator;
 use super::group_key::GroupKey;
 use super::part::{Action, ENTRY_BYTES, GroupInput, Part};
 use crate::error::{Result, refuse};
-use crate::format::KnownSchemas;
 use crate::plan::{Grouping, Plan, Problems, Raw, Row, RowReader, Sort};
 use crate::settings::Limits;
 use crate::source::slot;

@@ -3,11 +3,11 @@
 use milena_client::{Record, TopicName};
 use milena_sql_core::ast::{ColumnRole, Name, Query, SelectItem, SourceKind};
 use milena_sql_core::{SqlError, SqlType, closest};
+use milena_sql_formats::{Encoding, Format};
 
 use super::fields::{Sampled, sampled_fields};
 use crate::catalogue::{Catalogue, inputs};
 use crate::error::{Result, refuse};
-use crate::format::{Encoding, Format};
 use crate::services::Services;
 use crate::source::{PSEUDO_COLUMNS, Source, SourceColumn, slot};
 

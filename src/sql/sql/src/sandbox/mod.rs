@@ -14,11 +14,11 @@ use milena_client::{NewTopic, Record, TopicName, TopicPartition};
 use milena_runtime::Runtime;
 use milena_sql_core::Parsed;
 use milena_sql_core::ast::{self, ColumnRole, CreateSource, Query, Statement};
+use milena_sql_formats::{KnownSchemas, Unread};
 use milena_streams::{StreamRecord, StreamsConfig};
 
 use crate::catalogue::{Catalogue, command_id, define};
 use crate::error::{Error, Result, refuse};
-use crate::format::{KnownSchemas, Unread};
 use crate::insert;
 use crate::plan::{Plan, Problems, Purpose, Raw, Row, RowReader, Surroundings};
 use crate::prepare::{prepare, row_writer};

@@ -11,12 +11,12 @@ use std::time::Duration;
 
 use milena_runtime::select;
 use milena_sql_core::ast::SourceKind;
+use milena_sql_formats::KnownSchemas;
 use milena_streams::{StreamsConfig, Topology, until_caught_up};
 
 use super::Server;
 use crate::catalogue::{Catalogue, Persistent};
 use crate::error::Result;
-use crate::format::KnownSchemas;
 use crate::plan::{Target, topology};
 
 /// How often a wait checks that what it waits for still runs.

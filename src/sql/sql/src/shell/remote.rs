@@ -4,11 +4,11 @@ use bytes::Bytes;
 use milena_http::{HttpClient, HttpError, Method, StatusCode};
 use milena_runtime::sync::mpsc;
 use milena_sql_core::SqlType;
+use milena_sql_formats::json_read::{Parsed, Parser};
 use serde_json::{Value as Json, json};
 
 use super::entities;
 use crate::error::{Error, Result};
-use crate::format::json_read::{Parsed, Parser};
 use crate::query::{Event, ResultColumn};
 use crate::settings::Session;
 

@@ -8,12 +8,12 @@ use milena_client::{Header, TopicName};
 use milena_schema::Schema;
 use milena_sql_core::ast::ColumnRole;
 use milena_sql_core::{SqlType, Value};
+use milena_sql_formats::json_read::Parser;
+use milena_sql_formats::json_write::{Times, to_json};
+use milena_sql_formats::{Format, Part, Writer};
 use milena_streams::StreamRecord;
 
 use crate::Sandbox;
-use crate::format::json_read::Parser;
-use crate::format::json_write::{Times, to_json};
-use crate::format::{Format, Part, Writer};
 use crate::prepare::row_writer;
 use crate::sandbox::run_now;
 use crate::source::Source;

@@ -1,11 +1,10 @@
 //! Properties of the parsers, and bytes that other clients expect.
 
 use milena_sql_core::{Field, SqlType, Value};
+use milena_sql_formats::json_read::Parser;
+use milena_sql_formats::json_write::{Times, to_json};
+use milena_sql_formats::{Encoding, Format, Part, Reader, Writer};
 use proptest::prelude::*;
-
-use crate::format::json_read::Parser;
-use crate::format::json_write::{Times, to_json};
-use crate::format::{Encoding, Format, Part, Reader, Writer};
 
 fn part(format: Format, fields: &[(&str, SqlType)]) -> Part {
     let fields = fields

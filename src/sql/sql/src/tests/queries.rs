@@ -4,10 +4,10 @@
 use std::sync::Arc;
 
 use milena_sql_core::ast::Name;
+use milena_sql_formats::KnownSchemas;
 
 use crate::Sandbox;
 use crate::catalogue::Command;
-use crate::format::KnownSchemas;
 use crate::plan::{Target, topology};
 
 fn sandbox(script: &str) -> Sandbox {

@@ -68,6 +68,7 @@ pub fn jobs(root: &Path, programs: &Programs) -> Result<Vec<Job>, String> {
         }
     }
 
+    jobs.extend(serializer_tests(root, programs)?);
     Ok(jobs)
 }
 
@@ -90,6 +91,24 @@ fn doc_tests(root: &Path) -> Job {
     Job::new("doc tests", Queue::Computing, command).filtered()
 }
 
+/// The tests behind the client's feature `registry`, which the shared build leaves out.
+fn serializer_tests(root: &Path, programs: &Programs) -> Result<Vec<Job>, String> {
+    let selections = [
+        "-p milena-schema --features avro-serde --lib serde_values",
+        "-p milena-client --features registry --test serializers",
+        "-p milena-client --features registry --doc registry",
+    ];
+
+    let mut jobs = Vec::new();
+    for selection in selections {
+        let mut command = cargo::plain(root);
+        command.arg("test").args(selection.split(' '));
+        command.env("MILENA", programs.binary("milena")?);
+        jobs.push(Job::new(selection, Queue::Computing, command).filtered());
+    }
+    Ok(jobs)
+}
+
 fn python_tests(root: &Path, programs: &Programs) -> Result<Job, String> {
     let mut command = cargo::command(root, root.join("tests/run-pytest"));
     command
@@ -101,10 +120,10 @@ fn python_tests(root: &Path, programs: &Programs) -> Result<Job, String> {
 /// Runs `test` on the code that a Mac uses.
 fn without_calls_of_linux(root: &Path, test: &TestProgram) -> Job {
     let mut command = test.command(root);
-    // These are slow, and run the same code on every system.
+    // This one is slow, and runs the same code on every system.
     command
         .env("MILENA_PORTABLE", "1")
-        .args(["--skip=objects::", "--skip=connects_to_itself"]);
+        .arg("--skip=connects_to_itself");
 
     let name = format!("{} with MILENA_PORTABLE=1", test.name);
     Job::new(&name, Queue::RealTime, command)

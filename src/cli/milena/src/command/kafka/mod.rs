@@ -81,6 +81,9 @@ fn run(tool: Tool) -> Outcome {
 
     let host =
         Host::new(HostOptions::default()).map_err(|error| format!("cannot start: {error}"))?;
+    #[cfg(feature = "cloud")]
+    let host = host.with_object_stores(milena_cloud::Stores);
+
     let runtime = &host.runtime();
     host.block_on(async {
         match tool {

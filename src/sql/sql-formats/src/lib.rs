@@ -1,6 +1,12 @@
 //! The formats of keys and values: which columns fit them, and how they are read and written. Pure.
 
+#![allow(
+    missing_docs,
+    reason = "an internal crate; a name that says it all needs no comment"
+)]
+
 mod avro;
+mod error;
 pub mod filtering;
 mod inference;
 pub mod json_read;
@@ -19,7 +25,7 @@ pub use reader::{KnownSchemas, Reader, Unread, as_text, decode};
 pub use topic_reader::{TopicReader, schema_id};
 pub use writer::Writer;
 
-use crate::error::{Error, Result, refuse};
+use crate::error::{Result, mistake, refuse};
 
 /// `KEY_FORMAT` or `VALUE_FORMAT`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -220,7 +226,7 @@ impl Part {
 
         let name = self.encoding.schema_name.as_deref();
         let unfit = |why: &dyn std::fmt::Display| {
-            Error::new(format!(
+            mistake(format!(
                 "The {} columns give no schema: {why}.",
                 self.name()
             ))
@@ -295,7 +301,7 @@ fn infer_with(
     };
 
     ty.map_err(|why| {
-        Error::new(format!(
+        mistake(format!(
             "The schema gives no columns: {why}. List the columns in the statement."
         ))
     })

@@ -12,9 +12,9 @@ use milena_schema::avro::TimeType;
 use milena_schema::{Form, Schema, SchemaId};
 use milena_sql_core::Value;
 
-use super::json_read::{BytesAs, Parser, Wanted};
-use super::reader::untyped;
-use super::{Format, KnownSchemas, Unread};
+use crate::json_read::{BytesAs, Parser, Wanted};
+use crate::reader::untyped;
+use crate::{Format, KnownSchemas, Unread};
 
 /// The schema id of a value, and its bytes without that. No registry gives out the id 0.
 #[inline]

@@ -6,13 +6,21 @@ use std::net::TcpListener;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use milena_host::Host;
+use milena_host::{Host, HostOptions};
 use milena_runtime::{ObjectStore, StoreErrorKind, StoreLocation, StoreResult};
-
-use crate::common::{TempDir, host};
+use tempfile::TempDir;
 
 /// Valid base64, as Azure needs it.
 const SECRET: &str = "aHVudGVyMmh1bnRlcjIh";
+
+fn host() -> Host {
+    let host = Host::new(HostOptions::default()).expect("threads are available");
+    host.with_object_stores(milena_cloud::Stores)
+}
+
+fn path_in(directory: &TempDir, name: &str) -> String {
+    directory.path().join(name).display().to_string()
+}
 
 fn open(host: &Host, url: &str, options: &[(&str, &str)]) -> StoreResult<Arc<dyn ObjectStore>> {
     let options = options
@@ -74,8 +82,13 @@ fn xml(code: &str, message: &str) -> String {
 #[test]
 fn a_directory_stores_lists_and_deletes_objects() {
     let host = host();
-    let directory = TempDir::new();
-    let store = open(&host, &format!("file://{}", directory.at("a/b")), &[]).unwrap();
+    let directory = TempDir::new().unwrap();
+    let store = open(
+        &host,
+        &format!("file://{}", path_in(&directory, "a/b")),
+        &[],
+    )
+    .unwrap();
 
     host.block_on(async {
         store.put("t/1/x=y", Bytes::from("hello")).await.unwrap();
@@ -110,8 +123,8 @@ fn a_directory_stores_lists_and_deletes_objects() {
 #[test]
 fn the_upload_of_a_killed_process_is_listed_and_deleted() {
     let host = host();
-    let directory = TempDir::new();
-    let root = directory.at("a store");
+    let directory = TempDir::new().unwrap();
+    let root = path_in(&directory, "a store");
     let store = open(&host, &format!("file://{root}"), &[]).unwrap();
     assert!(std::fs::metadata(&root).is_err(), "only a write creates it");
 
@@ -132,8 +145,8 @@ fn the_upload_of_a_killed_process_is_listed_and_deleted() {
 #[test]
 fn a_range_beyond_the_end_of_a_file_is_invalid_as_in_a_cloud() {
     let host = host();
-    let directory = TempDir::new();
-    let store = open(&host, &format!("file://{}", directory.at("a")), &[]).unwrap();
+    let directory = TempDir::new().unwrap();
+    let store = open(&host, &format!("file://{}", path_in(&directory, "a")), &[]).unwrap();
 
     host.block_on(async {
         store.put("key", Bytes::from("abc")).await.unwrap();
@@ -195,8 +208,8 @@ fn a_body_that_is_cut_short_is_an_error() {
 #[test]
 fn a_range_is_read_in_steps_up_to_the_end_of_its_object() {
     let host = host();
-    let directory = TempDir::new();
-    let local = open(&host, &format!("file://{}", directory.at("a")), &[]).unwrap();
+    let directory = TempDir::new().unwrap();
+    let local = open(&host, &format!("file://{}", path_in(&directory, "a")), &[]).unwrap();
     host.block_on(local.put("key", Bytes::from("abcdefg")))
         .unwrap();
 

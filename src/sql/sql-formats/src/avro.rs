@@ -5,8 +5,8 @@ use milena_sql_core::{Decimal, MAX_PRECISION, Rounding, SqlType, Value};
 use milena_text::date::DAY_MS;
 use serde_json::{Value as Json, json};
 
-use super::inference::{Inference, NameCase, decimal};
-use super::json_read::{BytesAs, Parsed, Parser, time_type};
+use crate::inference::{Inference, NameCase, decimal};
+use crate::json_read::{BytesAs, Parsed, Parser, time_type};
 
 /// The schema that ksqlDB gives a type. `name` is the full name of the outermost record.
 pub fn schema_of(ty: &SqlType, name: &str) -> Json {

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use milena_sql_core::{SqlType, Value};
 use milena_text::csv::{self, Spaces};
 
-use super::json_read::Parsed;
+use crate::json_read::Parsed;
 
 /// The fields of the first line, as in RFC 4180.
 pub fn split(text: &str, delimiter: char) -> Parsed<Vec<String>> {

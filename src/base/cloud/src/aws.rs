@@ -3,7 +3,7 @@
 use milena_runtime::{AwsIdentity, AwsKeys, BoxFuture, StoreError, StoreErrorKind, StoreResult};
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, AwsCredentialProvider};
 
-use super::connect::{install_cryptography, retries};
+use crate::connect::{install_cryptography, retries};
 
 /// The sources that come before the metadata service of an instance, each with what it needs.
 const SOURCES: [&[AmazonS3ConfigKey]; 4] = [

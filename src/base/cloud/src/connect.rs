@@ -15,8 +15,8 @@ use object_store::path::Path;
 use object_store::prefix::PrefixStore;
 use object_store::{BackoffConfig, ObjectStore, RetryConfig};
 
-use super::errors::ErrorContext;
-use super::write_limit::WriteLimit;
+use crate::errors::ErrorContext;
+use crate::write_limit::WriteLimit;
 
 /// A request fails if the store stays silent for this long.
 const SILENCE_MAX: Duration = Duration::from_secs(30);

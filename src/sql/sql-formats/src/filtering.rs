@@ -7,10 +7,10 @@ use milena_schema::{Form, Schema};
 use milena_sql_core::ast::Name;
 use milena_sql_core::{SqlType, Value};
 
-use super::inference::{Inference, NameCase};
-use super::json_read::Parser;
 pub use super::reader::plain_value;
-use super::topic_reader::Decoded;
+use crate::inference::{Inference, NameCase};
+use crate::json_read::Parser;
+use crate::topic_reader::Decoded;
 
 /// A key or value that may have fields.
 pub struct Content<'a>(Decoded<'a>);

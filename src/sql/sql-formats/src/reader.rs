@@ -7,9 +7,9 @@ use milena_client::registry::RecordPart;
 use milena_schema::{Decoded, Form, Schema, SchemaId};
 use milena_sql_core::{SqlType, Value};
 
-use super::json_read::{BytesAs, Parser, Wanted, from_text};
-use super::{Format, Part, plain};
 use crate::error::Result;
+use crate::json_read::{BytesAs, Parser, Wanted, from_text};
+use crate::{Format, Part, plain};
 
 /// The schemas that a reader has fetched, or why the registry has none.
 pub type KnownSchemas = BTreeMap<SchemaId, Result<Schema, Box<str>>>;

@@ -2,7 +2,7 @@
 
 use milena_sql_core::{MAX_PRECISION, SqlType};
 
-use super::json_read::Parsed;
+use crate::json_read::Parsed;
 
 const DEPTH_MAX: usize = 40;
 const TYPES_MAX: usize = 20_000;

@@ -7,7 +7,7 @@ use milena_sql_core::{Decimal, Rounding, SqlType, Value, cast};
 use milena_text::date::DAY_MS;
 use milena_text::json::{self, Problem, Reader, Syntax};
 
-use super::Format;
+use crate::Format;
 
 const DEPTH_MAX: usize = 100;
 

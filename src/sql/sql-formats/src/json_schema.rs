@@ -4,8 +4,8 @@
 use milena_sql_core::SqlType;
 use serde_json::{Map, Value as Json, json};
 
-use super::inference::{Inference, decimal};
-use super::json_read::Parsed;
+use crate::inference::{Inference, decimal};
+use crate::json_read::Parsed;
 
 const CLASSES: &str = "org.apache.kafka.connect.data.";
 

@@ -8,10 +8,10 @@ use milena_schema::{Schema, SchemaId};
 use milena_sql_core::{SqlType, Value};
 use prost_reflect::MessageDescriptor;
 
-use super::json_read::Parsed;
-use super::json_write::{Times, to_json};
-use super::{Format, Part, avro, message, plain, protobuf};
 use crate::error::{Result, refuse};
+use crate::json_read::Parsed;
+use crate::json_write::{Times, to_json};
+use crate::{Format, Part, avro, message, plain, protobuf};
 
 #[derive(Clone, Debug)]
 enum Model {

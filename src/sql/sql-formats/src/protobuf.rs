@@ -9,9 +9,9 @@ use milena_sql_core::{Field, SqlType, Value};
 use prost_reflect::prost::encoding::{WireType, encode_key, encode_varint};
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 
-use super::Nullable;
-use super::inference::{Inference, decimal};
-use super::json_read::Parsed;
+use crate::Nullable;
+use crate::inference::{Inference, decimal};
+use crate::json_read::Parsed;
 
 /// The text of a schema that is being written.
 struct File {

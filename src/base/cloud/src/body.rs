@@ -12,8 +12,8 @@ use futures_util::stream::BoxStream;
 use milena_runtime::{BoxFuture, ObjectBody, StoreErrorKind, StoreResult};
 use object_store::{GetResult, GetResultPayload};
 
-use super::errors::ErrorContext;
-use crate::jobs;
+use crate::blocking;
+use crate::errors::ErrorContext;
 
 pub(super) fn body_of(response: GetResult, errors: Arc<ErrorContext>) -> Box<dyn ObjectBody> {
     let unread = response.range;
@@ -91,9 +91,9 @@ impl ObjectBody for FileBody {
             let position = self.unread.start;
             let bytes = vec![0; advance(&mut self.unread, len)];
             let file = self.file.clone();
-            let job = tokio::task::spawn_blocking(move || fill(&file, position, bytes));
+            let job = blocking::run(move || fill(&file, position, bytes));
 
-            jobs::ended(job).await.map_err(|error| {
+            job.await.map_err(|error| {
                 self.errors
                     .error(StoreErrorKind::Unavailable, &error.to_string())
             })

@@ -19,11 +19,11 @@ use milena_runtime::{
 use object_store::path::Path;
 use object_store::{GetOptions, MultipartUpload, ObjectStoreExt, PutMode};
 
-use super::body::body_of;
-use super::connect::{Clients, connect};
-use super::directory;
-use super::errors::{ErrorContext, demands_checksum};
-use crate::jobs;
+use crate::blocking;
+use crate::body::body_of;
+use crate::connect::{Clients, connect};
+use crate::directory;
+use crate::errors::{ErrorContext, demands_checksum};
 
 #[derive(Clone)]
 pub(super) struct Store {
@@ -112,7 +112,7 @@ impl Store {
         key: &str,
         job: impl FnOnce() -> io::Result<T> + Send + 'static,
     ) -> StoreResult<T> {
-        let result = jobs::ended(tokio::task::spawn_blocking(job)).await;
+        let result = blocking::run(job).await;
         result.map_err(|error| {
             let reason = format!("{key}: {error}");
             self.errors.error(StoreErrorKind::Unavailable, &reason)
