@@ -68,11 +68,15 @@ impl Drawing {
         })
     }
 
-    /// Refuses a focus that cannot run.
+    /// Refuses a focus that cannot run, and warns if plain seeds are not those of a full build.
     pub(super) fn check(self) -> Result<(), String> {
         match self.focus {
             Some(Subject::Focus(focus)) => focus.check(self.nodes()),
-            Some(Subject::Drill(_) | Subject::Lifetime) | None => Ok(()),
+            Some(Subject::Drill(_) | Subject::Lifetime) => Ok(()),
+            None => {
+                warn_of_missing_subjects();
+                Ok(())
+            }
         }
     }
 
@@ -91,5 +95,21 @@ impl Drawing {
             focus,
             ..Request::of_seed(seed)
         }
+    }
+}
+
+fn warn_of_missing_subjects() {
+    let missing: Vec<&str> = Focus::ALL
+        .into_iter()
+        .filter(|focus| focus.check(focus.usual_nodes()).is_err())
+        .map(Focus::name)
+        .collect();
+
+    if !missing.is_empty() {
+        eprintln!(
+            "warning: this simulator was built without {}. The seeds of these subjects draw other \
+             plans than in a full build, so pass on the plan file of a failure and not its seed.",
+            missing.join(", ")
+        );
     }
 }
