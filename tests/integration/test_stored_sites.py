@@ -1,6 +1,6 @@
-"""What an earlier release stored for mirrors, backups and a recovered quorum opens whole, and goes on.
+"""What earlier releases stored for mirrors, backups and a recovered quorum opens whole, and goes on.
 
-The archive has three killed nodes. `source` is a cluster of its own. `node` still copies the topic `followed` from
+Each archive has three killed nodes. `source` is a cluster of its own. `node` still copies the topic `followed` from
 there, and has promoted the topic `promoted`. It also has the protected topic `ledger`, the tiered topic `history`, and
 a backup with two checkpoints. Its quorum was recovered without the controller `lost`.
 """
@@ -13,16 +13,16 @@ from harness.cluster import Cluster
 from harness.lab import Lab, Process, run
 from harness.waiting import PATIENCE_SECONDS, until
 
-ARCHIVE = programs.ROOT / "tests/data/stored/d2665c5/sites.tar.zst"
 # The stored metadata has these addresses, and the ports 22693 and 22694 of the controllers.
 SOURCE = "127.0.0.1:22690"
 NODE = "127.0.0.1:22692"
 
 
-@pytest.fixture
-def node(lab: Lab) -> Process:
+@pytest.fixture(params=["d2665c5", "9a67e74"])
+def node(lab: Lab, request: pytest.FixtureRequest) -> Process:
     """The source stays off, so what the node has comes from its own disk."""
-    run(["tar", "--use-compress-program", programs.zstd(), "-xf", ARCHIVE, "-C", lab.folder])
+    archive = programs.ROOT / "tests/data/stored" / request.param / "sites.tar.zst"
+    run(["tar", "--use-compress-program", programs.zstd(), "-xf", archive, "-C", lab.folder])
     return serve(lab, "node", "bucket")
 
 

@@ -1,8 +1,8 @@
 //! Nodes with the tiered topic `history`, and their stores. Each archive has the folders `node` and
 //! `bucket`. A record of that topic is its number, with 999 digits.
 //!
-//! - `storage.tar.zst` is a killed node of format 5, with the records 1 to 5000. Only its journal
-//!   has the last of the 400 records of `small`. The share group `workers` has done 12 of 20 `jobs`.
+//! - `storage.tar.zst` is a killed node with the records 1 to 5000. Only its journal has the last
+//!   of the 400 records of `small`. The share group `workers` has done 12 of 20 `jobs`.
 //! - `plug-in.tar.zst` is a stopped Apache Kafka with Aiven's plug-in. It has the records 100 to
 //!   5999, in two leader epochs and among aborted transactions. Earlier records were deleted, and
 //!   the last 200 are only on its disk.
@@ -124,7 +124,7 @@ fn starts_for_kafka(data: &Scratch) -> [i64; 2] {
 }
 
 #[test]
-fn a_journal_a_share_group_and_a_tiered_topic_of_format_5_go_on() {
+fn a_journal_a_share_group_and_a_tiered_topic_go_on() {
     for release in releases("storage") {
         let session = go_on(unpacked(&release, "storage"), 5001..8000);
         assert_eq!(read(&session, "history"), Vec::from_iter(1..8000));
@@ -137,7 +137,7 @@ fn a_journal_a_share_group_and_a_tiered_topic_of_format_5_go_on() {
 }
 
 #[test]
-fn a_log_of_format_5_without_its_checkpoints_keeps_its_objects() {
+fn a_log_without_its_checkpoints_keeps_its_objects() {
     for release in releases("storage") {
         for removed in [&[REMOTE_PART][..], &[REMOTE_PART, EPOCHS]] {
             let data = unpacked(&release, "storage");
