@@ -1,7 +1,6 @@
 """What an operator does with one release, in a namespace with the Pod Security standard `restricted`."""
 
 import json
-import os
 import signal
 import subprocess
 import time
@@ -18,6 +17,8 @@ from .kubelet import Kubelet
 from .pod import Pod
 
 CHART = programs.ROOT / "deploy/helm/milena"
+# The last commit whose chart starts the pods from a ConfigMap, checks no install, and has no logins between nodes.
+CONFIG_MAP_COMMIT = "d2665c56"
 PROBATION = "--set=probationSeconds=2"
 LOG_LINES_SHOWN = 12
 
@@ -62,9 +63,10 @@ class Release:
     def upgrade(self, *options: str, **values: Any) -> str:
         return self.helm("upgrade", CHART, "--reuse-values", PROBATION, "--values=-", *options, stdin=json.dumps(values))
 
-    def install_last_release(self, *options: str, **values: Any) -> None:
-        archive = self.folder / "last.tgz"
-        run(["git", "archive", "--output", archive, f"{os.environ['LAST_RELEASE']}:deploy/helm"], cwd=programs.ROOT)
+    def install_chart_of(self, commit: str, *options: str, **values: Any) -> None:
+        """The pods run the binary of the last release."""
+        archive = self.folder / "earlier.tgz"
+        run(["git", "archive", "--output", archive, f"{commit}:deploy/helm"], cwd=programs.ROOT)
         self.helm("install", archive, "--values=-", *options, stdin=json.dumps({"image": {"tag": "last"}, **values}))
 
     def kubectl(self, *arguments: str, stdin: str = "") -> str:

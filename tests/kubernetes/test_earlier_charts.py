@@ -1,10 +1,11 @@
 """Releases of earlier charts are upgraded while they serve."""
 
+import os
 import shutil
 from pathlib import Path
 
 from .load import login, under_load
-from .release import CHART, Release, refused
+from .release import CHART, CONFIG_MAP_COMMIT, PROBATION, Release, refused
 from .test_logins import open_ports
 from .test_mistakes import MISSING_LABEL
 
@@ -17,7 +18,7 @@ def test_open_controllers_are_closed(release: Release) -> None:
         "sasl.enabled.mechanisms": "PLAIN",
         "listener.name.clients.plain.sasl.jaas.config": f'{PLAIN} user_a="b";',
     }
-    release.install_last_release("--wait", settings=settings, clientSettings=login("a", "b", "PLAIN"))
+    release.install_chart_of(CONFIG_MAP_COMMIT, "--wait", settings=settings, clientSettings=login("a", "b", "PLAIN"))
     release.set_secret("nodes", {"password": "secret"})
     assert open_ports(release) == [9093]
 
@@ -30,7 +31,16 @@ def test_open_controllers_are_closed(release: Release) -> None:
 
 
 def test_last_release_is_upgraded(release: Release) -> None:
-    release.install_last_release("--wait")
+    release.install_chart_of(os.environ["LAST_RELEASE"], "--wait", PROBATION)
+
+    with under_load(release):
+        release.upgrade("--wait", image={"tag": ""})
+        assert release.get("statefulset/milena")["status"]["updatedReplicas"] == 3
+    release.helm("test")
+
+
+def test_config_map_outlives_its_pods(release: Release) -> None:
+    release.install_chart_of(CONFIG_MAP_COMMIT, "--wait")
 
     with under_load(release):
         with refused("milena-2 does not start"):

@@ -5,7 +5,7 @@ import signal
 from harness.waiting import until
 
 from .load import under_load
-from .release import Release, refused
+from .release import CONFIG_MAP_COMMIT, Release, refused
 
 # Only a node finds out that its pod lacks this label.
 MISSING_LABEL = "typo"
@@ -26,7 +26,7 @@ def test_wrong_installs_are_mended(release: Release) -> None:
 
 
 def test_corrected_image_rolls_out(release: Release) -> None:
-    release.install_last_release(image={"tag": "typo"})
+    release.install_chart_of(CONFIG_MAP_COMMIT, image={"tag": "typo"})
     release.pods()
 
     release.upgrade("--wait", image={"tag": ""})
