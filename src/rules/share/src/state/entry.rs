@@ -2,6 +2,7 @@
 
 use std::cmp::Ordering;
 use std::ops::Range;
+use std::sync::Arc;
 
 use milena_probe::sometimes;
 use milena_types::{ErrorCode, Offset, Timestamp};
@@ -113,7 +114,7 @@ impl Entry {
         let epoch = previous.map_or(0, Entry::next_snapshot_epoch);
         let lineage = Lineage {
             progress_epoch: leader_epoch.filter(|_| start_offset != UNKNOWN_OFFSET),
-            known_epochs: Vec::new(),
+            known_epochs: Arc::default(),
         };
         Ok(Some(snapshot(key, &state, &lineage, epoch, now, now)))
     }
@@ -128,7 +129,9 @@ impl Entry {
         now: Timestamp,
     ) -> Result<Effect, StateError> {
         let lost = self.lineage.lost_offsets(&self.state, log_epochs);
-        let lineage = self.lineage.after_read(leader_epoch, log_epochs);
+        let lineage = self
+            .lineage
+            .after_read(&self.state, leader_epoch, log_epochs);
         let has_no_epochs = lineage.known_epochs.is_empty();
 
         let has_no_news =
@@ -230,7 +233,7 @@ impl Entry {
 
         // This leader has not shown its log: it may be a broker of Kafka.
         if leader_epoch > self.state.leader_epoch {
-            lineage.known_epochs.clear();
+            lineage.known_epochs = Arc::default();
         }
         lineage
     }

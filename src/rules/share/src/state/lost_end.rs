@@ -9,7 +9,8 @@
 //!
 //! A second unclean election can bring back records of an *earlier* epoch, at offsets where the
 //! group has finished other ones. So a state also remembers the epochs of its last leader's log, and
-//! keeps only the offsets on which that log and the next one agree.
+//! keeps only the offsets on which that log and the next one agree. It still remembers the epochs
+//! that this log has deleted, because a replica that was away may have other records there.
 //!
 //! A leader sends the epochs of its log when it reads the state. One record then both fences the
 //! former leaders and takes the state back, so no late write can bring the lost progress back.
@@ -17,6 +18,7 @@
 //! The epochs of a log and the progress epoch are tagged fields, which Kafka ignores.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use milena_wire::{TaggedField, UnknownTags};
 
@@ -29,17 +31,21 @@ const PROGRESS_EPOCH_TAG: u32 = 10_000;
 /// In a snapshot, encoded like [`LOG_EPOCHS_TAG`].
 const KNOWN_EPOCHS_TAG: u32 = 10_001;
 
-/// How many epochs of a log a state keeps. If the next log has none of them, the group goes back to
-/// the oldest.
-const KNOWN_EPOCHS_MAX: usize = 32;
+/// How many epochs a state keeps. They take 3 KB of its snapshot.
+const KNOWN_EPOCHS_MAX: usize = 256;
+/// A state with this many epochs may have forgotten older ones. Earlier releases kept no more.
+const MAY_FORGET_FROM: usize = 32;
+/// The epoch of offsets that were deleted before the group reached them. No log has it.
+const UNSEEN_EPOCH: i32 = -1;
 
 /// Tells which records the offsets of a state mean. Snapshots of Kafka do not have it.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(super) struct Lineage {
     /// The leader epoch in which the state last moved.
     pub progress_epoch: Option<i32>,
-    /// The newest epochs in the log of the state's leader. Empty if that leader has not sent them.
-    pub known_epochs: Vec<EpochStart>,
+    /// The newest epochs that the log of the state's leader has or had, in the order of their
+    /// offsets. Empty if that leader has not sent them.
+    pub known_epochs: Arc<[EpochStart]>,
 }
 
 impl Lineage {
@@ -49,11 +55,7 @@ impl Lineage {
         state: &StoredState,
         log_epochs: &[EpochStart],
     ) -> Option<Range<i64>> {
-        let end = match state.batches.last() {
-            Some(last) => last.last_offset.saturating_add(1),
-            None => state.start_offset,
-        };
-
+        let end = end_of(state);
         let later_start = self
             .progress_epoch
             .and_then(|epoch| log_epochs.iter().find(|start| start.epoch > epoch))
@@ -70,26 +72,63 @@ impl Lineage {
         let log_start = log_epochs.first()?.offset;
         let known_start = self.known_epochs.first()?.offset;
 
-        for EpochStart { epoch, .. } in self.known_epochs.iter().rev() {
-            let known = offsets_of(&self.known_epochs, *epoch);
-            let present = offsets_of(log_epochs, *epoch);
-            let common = known.start.max(present.start)..known.end.min(present.end);
+        let mut known_end = i64::MAX;
+        for known in self.known_epochs.iter().rev() {
+            let present = offsets_of(log_epochs, known.epoch);
+            let common = known.offset.max(present.start)..known_end.min(present.end);
             if !common.is_empty() {
                 return Some(common.end);
             }
+            known_end = known.offset;
+        }
+
+        // The logs may have parted in a forgotten epoch. Then no record of this log is known to be
+        // finished, and it is better to repeat records than to skip them.
+        if self.known_epochs.len() >= MAY_FORGET_FROM {
+            return Some(log_start);
         }
         Some(log_start.max(known_start))
     }
 
     /// The lineage after the leader of `leader_epoch` has shown the epochs of its log.
-    pub(super) fn after_read(&self, leader_epoch: i32, log_epochs: &[EpochStart]) -> Lineage {
+    pub(super) fn after_read(
+        &self,
+        state: &StoredState,
+        leader_epoch: i32,
+        log_epochs: &[EpochStart],
+    ) -> Lineage {
         // The offsets may have been reset after this leader was replaced.
         let is_stale = Some(leader_epoch) < self.progress_epoch;
-        let kept = if is_stale { 0 } else { KNOWN_EPOCHS_MAX };
+
+        let mut epochs = Vec::new();
+        if let Some(first) = log_epochs.first()
+            && !is_stale
+        {
+            epochs = self.epochs_before(*first, end_of(state));
+            epochs.extend_from_slice(log_epochs);
+            epochs.dedup_by_key(|start| start.epoch);
+        }
+
+        let forgotten = epochs.len().saturating_sub(KNOWN_EPOCHS_MAX);
         Lineage {
             progress_epoch: self.progress_epoch,
-            known_epochs: log_epochs[log_epochs.len().saturating_sub(kept)..].to_vec(),
+            known_epochs: Arc::from(&epochs[forgotten..]),
         }
+    }
+
+    /// The epochs of the offsets below a log that begins with `first`.
+    fn epochs_before(&self, first: EpochStart, state_end: i64) -> Vec<EpochStart> {
+        let mut epochs = self.known_epochs.to_vec();
+        epochs.retain(|start| start.offset < state_end.min(first.offset));
+
+        // Leaders that never read the state may have written the offsets in between.
+        if state_end < first.offset && epochs.last().is_some_and(|last| last.epoch != first.epoch) {
+            epochs.push(EpochStart {
+                epoch: UNSEEN_EPOCH,
+                offset: state_end,
+            });
+        }
+        epochs
     }
 
     pub(super) fn encode(&self) -> UnknownTags {
@@ -110,8 +149,16 @@ impl Lineage {
         let epoch_bytes = data_of(tags, PROGRESS_EPOCH_TAG).try_into().ok();
         Lineage {
             progress_epoch: epoch_bytes.map(i32::from_be_bytes),
-            known_epochs: decode_epochs(data_of(tags, KNOWN_EPOCHS_TAG)),
+            known_epochs: decode_epochs(data_of(tags, KNOWN_EPOCHS_TAG)).into(),
         }
+    }
+}
+
+/// The offset after the last one that `state` covers.
+fn end_of(state: &StoredState) -> i64 {
+    match state.batches.last() {
+        Some(last) => last.last_offset.saturating_add(1),
+        None => state.start_offset,
     }
 }
 

@@ -82,6 +82,18 @@ impl World {
         self.ask(0, Operation::Write(write)).map(drop)
     }
 
+    /// The newest leader of a log reads the state, and finishes all records below `end`.
+    fn work_until(&mut self, log_epochs: &[(i32, i64)], end: i64) {
+        let (leader_epoch, _) = *log_epochs.last().unwrap();
+        self.ask(0, read(leader_epoch, log_epochs)).unwrap();
+        let progress = StateWrite {
+            leader_epoch,
+            ..write(end, &[])
+        };
+        self.write(progress).unwrap();
+        self.fail_over();
+    }
+
     fn wait_an_interval(&mut self) {
         self.now.monotonic = self.now.monotonic.after(INTERVAL);
         while self.core.next_deadline().unwrap() <= self.now.monotonic {
@@ -316,6 +328,45 @@ fn a_state_keeps_the_offsets_on_which_two_logs_agree() {
         world.write(progress).unwrap();
         world.wait_an_interval();
         world.fail_over();
+
+        let state = world.ask(0, read(3, &next_log)).unwrap();
+        assert_eq!(state.start_offset, start, "{next_log:?}");
+    }
+}
+
+#[test]
+fn records_that_return_after_any_number_of_epochs_are_not_skipped() {
+    for (newest, start) in [(40, 10), (255, 10), (256, 0), (5_000, 0)] {
+        let mut log = vec![(0, 0)];
+        log.extend((1..=newest).map(|epoch| (epoch, 9 + i64::from(epoch))));
+        let mut world = World::initialized();
+        world.work_until(&log, 10_000);
+
+        log.push((6_000, 10_000));
+        let mut without_loss = World::initialized();
+        without_loss.work_until(&log[..log.len() - 1], 10_000);
+        without_loss.work_until(&log, 10_001);
+        assert_eq!(without_loss.losses, []);
+
+        let state = world.ask(0, read(6_000, &[(0, 0), (6_000, 30)])).unwrap();
+        assert_eq!(state.start_offset, start, "{newest} epochs");
+    }
+}
+
+#[test]
+fn records_that_return_below_the_last_log_start_are_not_skipped() {
+    for (has_seen_epoch_1, next_log, start) in [
+        (true, vec![(0, 0), (3, 30)], 10),
+        (false, vec![(0, 0), (3, 30)], 10),
+        // This replica has the same records, and has not deleted them yet.
+        (true, vec![(0, 0), (1, 10), (3, 40)], 40),
+    ] {
+        let mut world = World::initialized();
+        world.work_until(&[(0, 0)], 10);
+        if has_seen_epoch_1 {
+            world.work_until(&[(0, 0), (1, 10)], 40);
+        }
+        world.work_until(&[(2, 40)], 40);
 
         let state = world.ask(0, read(3, &next_log)).unwrap();
         assert_eq!(state.start_offset, start, "{next_log:?}");
