@@ -9,7 +9,7 @@ use milena_types::{ErrorCode, Offset};
 
 use super::event::Action;
 use super::key_order::RecordKey;
-use super::ranges::{State, Status, Storage};
+use super::ranges::{State, Status, Storage, count};
 use super::selection::{Acquired, Selection};
 use super::{MAX_WINDOW, SharePartition};
 
@@ -160,13 +160,16 @@ impl SharePartition {
     fn has_room(&self) -> bool {
         let used = match &self.key_order {
             Some(key_order) => key_order.len() as u64,
-            None => self.ranges.end().since(self.ranges.start()).unsigned_abs(),
+            None => count(&(self.ranges.delivery_start()..self.ranges.end())),
         };
         used < self.settings.max_record_locks.into() && self.admitted_end() < self.window_end()
     }
 
+    /// Records that wait for dead letters keep the start offset back, but must not stop the workers.
+    /// So each range before the first open record counts as one offset, which is what it costs.
     fn window_end(&self) -> Offset {
-        Offset(self.ranges.start().get().saturating_add(MAX_WINDOW))
+        let room = MAX_WINDOW - self.ranges.ended_entries();
+        Offset(self.ranges.delivery_start().get().saturating_add(room))
     }
 
     fn free_locks(&self) -> u64 {
@@ -178,7 +181,7 @@ impl SharePartition {
         let max_record_locks = self.settings.max_record_locks.into();
         let limit = match mode {
             AcquireMode::BatchOptimized => batch_end,
-            AcquireMode::RecordLimit => self.ranges.start().plus(max_record_locks),
+            AcquireMode::RecordLimit => self.ranges.delivery_start().plus(max_record_locks),
         };
 
         let end = batch_end.min(limit).min(self.window_end());

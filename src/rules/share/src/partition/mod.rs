@@ -48,9 +48,9 @@ use key_order::KeyOrder;
 use ranges::Ranges;
 use retry::Retry;
 
-/// No record is handed out that lies this far behind the start offset, or further. This bounds the
-/// memory of a share partition, and keeps its stored state well below the size of a record batch,
-/// however large the batches of the log are.
+/// No record is handed out that lies this far behind the first one that may still be delivered, or
+/// further. This bounds the memory of a share partition, and keeps its stored state well below the
+/// size of a record batch, however large the batches of the log are.
 pub const MAX_WINDOW: i64 = 32_000;
 
 /// The delivery state of one partition for one share group.

@@ -86,6 +86,11 @@ struct Entry {
 pub(super) struct Ranges {
     start: Offset,
     end: Offset,
+    /// The first record that may still be delivered. Those before it are finished, or wait for their
+    /// dead letters.
+    delivery_start: Offset,
+    /// The number of entries before `delivery_start`.
+    ended_entries: i64,
     /// By first offset.
     entries: BTreeMap<Offset, Entry>,
     /// The first offsets of the available entries. Each fetch asks for the lowest.
@@ -99,6 +104,8 @@ impl Ranges {
         Ranges {
             start,
             end: start,
+            delivery_start: start,
+            ended_entries: 0,
             entries: BTreeMap::new(),
             available: BTreeSet::new(),
             acquired_count: 0,
@@ -112,6 +119,14 @@ impl Ranges {
 
     pub(super) fn end(&self) -> Offset {
         self.end
+    }
+
+    pub(super) fn delivery_start(&self) -> Offset {
+        self.delivery_start
+    }
+
+    pub(super) fn ended_entries(&self) -> i64 {
+        self.ended_entries
     }
 
     pub(super) fn len(&self) -> usize {
@@ -194,12 +209,24 @@ impl Ranges {
         self.insert_merged(offsets, status);
     }
 
-    /// Moves the start past the finished records at the front, and forgets them.
+    /// Moves the start past the finished records at the front, and forgets them. Then finds the
+    /// first record that may still be delivered.
     pub(super) fn advance_start(&mut self) {
         while let Some((_, entry)) = self.entries.first_key_value()
             && entry.status.state.is_finished()
         {
             self.start = self.remove(self.start).end;
+        }
+
+        self.delivery_start = self.start;
+        self.ended_entries = 0;
+        for entry in self.entries.values() {
+            let state = &entry.status.state;
+            if !state.is_finished() && !matches!(state, State::Archiving(_)) {
+                break;
+            }
+            self.delivery_start = entry.end;
+            self.ended_entries += 1;
         }
     }
 

@@ -8,7 +8,7 @@ use milena_types::Offset;
 use super::rig::*;
 use crate::partition::dead_letters::MAX_LETTERS;
 use crate::partition::{
-    Cause, DeadLetters, Event, InvalidState, Settings, SharePartition, WriteId,
+    Cause, DeadLetters, Event, InvalidState, MAX_WINDOW, Settings, SharePartition, WriteId,
 };
 
 const TEN: &str = "..........";
@@ -199,6 +199,42 @@ fn a_record_is_archived_only_after_its_letter_however_often_that_fails() {
     let written = rig.end_letters(Event::DeadLettersWritten);
     assert_eq!(written, [letters(0, 0, 1, Cause::Rejected)]);
     assert_eq!(rig.complete_write().start_offset, Offset(1));
+}
+
+#[test]
+fn workers_go_on_while_a_letter_cannot_be_written() {
+    let mut rig = Rig::new(WITH_LETTERS, &["."]);
+    rig.log.append_batch(2 * MAX_WINDOW, true);
+    rig.fetch("a", 1);
+    rig.acknowledge("a", 0, 0, REJECT);
+    rig.end_letters(Event::DeadLettersFailed);
+
+    while let [(first, last, _)] = rig.fetch("a", 2000)[..] {
+        rig.acknowledge("a", first, last, ACCEPT);
+    }
+    assert!(rig.coordinator.is_finished(rig.log.end - 1));
+
+    rig.wait(100);
+    let written = rig.end_letters(Event::DeadLettersWritten);
+    assert_eq!(written, [letters(0, 0, 1, Cause::Rejected)]);
+    assert_eq!(rig.complete_write().start_offset, Offset(rig.log.end));
+}
+
+#[test]
+fn letters_that_wait_cost_bounded_memory() {
+    let mut rig = Rig::new(WITH_LETTERS, &[]);
+    rig.log.append_batch(2 * MAX_WINDOW, true);
+
+    let end = MAX_WINDOW - 2;
+    let mut stored = Vec::new();
+    for offset in (0..end).step_by(2) {
+        stored.push(batch(offset, offset, ARCHIVING, 1));
+        stored.push(batch(offset + 1, offset + 1, ACKNOWLEDGED, 1));
+    }
+    rig.load(0, &stored);
+
+    assert_eq!(rig.fetch("a", 10), [(end, end + 1, 1)]);
+    assert_eq!(rig.partition.fetch_offset(), None);
 }
 
 /// KAFKA-20672

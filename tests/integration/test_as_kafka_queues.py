@@ -1,0 +1,109 @@
+"""Users of share groups and transactions do as well as on Apache Kafka. With SERVER=kafka, the tests run there."""
+
+import contextlib
+import time
+from collections.abc import Iterator
+
+from harness.lab import Settings
+from harness.servers import FEW_PARTITIONS, Servers
+from harness.waiting import until
+from twin import codec
+from twin.client import GROUP_SETTINGS, NOT_YET
+from twin.link import Error, Link, errors, request
+from twin.schema import Message
+from twin.steps.queues import ACK_TYPES
+
+NOT_LEADER_OR_FOLLOWER = 6
+TIMEOUT_MS = 60_000
+
+
+class User:
+    """A producer of the topic `jobs`, and a member of the share group `workers`."""
+
+    def __init__(self, link: Link) -> None:
+        self.link = link
+        self.session_epoch = 0
+        self.topic_id = self.create("jobs", {})
+        for kind, key in enumerate(["workers", "shop", "workers:AAAAAAAAAAAAAAAAAAAATQ:0"]):
+            self.call("FindCoordinator", 6, KeyType=kind, CoordinatorKeys=[key])
+
+    def ask(self, api: str, version: int, /, **fields: object) -> Message:
+        """Repeats the request while a coordinator or a new partition is not ready."""
+
+        def attempt() -> Message | None:
+            reply = self.link.exchange(request(api, version, **fields))
+            return None if errors(reply) & {*NOT_YET, Error.UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER} else reply
+
+        return until(f"{api} is answered", attempt)
+
+    def call(self, api: str, version: int, /, **fields: object) -> Message:
+        reply = self.ask(api, version, **fields)
+        assert not errors(reply), reply
+        return reply
+
+    def create(self, name: str, settings: Settings) -> object:
+        topic = {"Name": name, "NumPartitions": 1, "ReplicationFactor": 1, "Configs": configs(settings)}
+        [created] = self.call("CreateTopics", 7, Topics=[topic], timeoutMs=TIMEOUT_MS)["Topics"]
+        self.call("Metadata", 12, Topics=[{"Name": name}], AllowAutoTopicCreation=False)
+        return created["TopicId"]
+
+    def jobs(self, **fields: object) -> list[Message]:
+        """Partition 0 with `fields`, under the names that the requests have for it."""
+        return [{"Name": "jobs", "TopicName": "jobs", "TopicId": self.topic_id, "Partitions": [fields], "PartitionData": [fields]}]
+
+    def send(self, count: int) -> None:
+        records = codec.batch([int(time.time() * 1000)] * count)
+        self.call("Produce", 12, Acks=-1, TimeoutMs=TIMEOUT_MS, TopicData=self.jobs(Records=records))
+
+    def open_queue(self, settings: Settings, offset: int = 0) -> None:
+        if settings:
+            group = {"ResourceType": GROUP_SETTINGS, "ResourceName": "workers", "Configs": configs(settings)}
+            self.call("IncrementalAlterConfigs", 1, Resources=[group])
+            # A broker that knows a later topic has the settings, too.
+            self.create("barrier", {})
+        self.call("AlterShareGroupOffsets", 0, GroupId="workers", Topics=self.jobs(StartOffset=offset))
+
+    def in_session(self, api: str, /, **fields: object) -> Message:
+        reply = self.call(api, 2, GroupId="workers", MemberId="w" * 21 + "A", ShareSessionEpoch=self.session_epoch, **fields)
+        self.session_epoch += 1
+        return reply
+
+    def take(self, most: int) -> list[int]:
+        """The offsets in the next fetch that gets any."""
+
+        def fetch() -> list[int]:
+            reply = self.in_session("ShareFetch", MaxWaitMs=500, MinBytes=1, MaxRecords=most, BatchSize=most, Topics=self.jobs())
+            ranges = [acquired for topic in reply["Responses"] for acquired in topic["Partitions"][0]["AcquiredRecords"]]
+            return [offset for acquired in ranges for offset in range(acquired["FirstOffset"], acquired["LastOffset"] + 1)]
+
+        return until("the worker gets jobs", fetch)
+
+    def acknowledge(self, offsets: list[int], verdict: str) -> None:
+        batch = {"FirstOffset": offsets[0], "LastOffset": offsets[-1], "AcknowledgeTypes": [ACK_TYPES[verdict]]}
+        self.in_session("ShareAcknowledge", Topics=self.jobs(AcknowledgementBatches=[batch]))
+
+
+def configs(settings: Settings) -> list[Message]:
+    return [{"Name": key, "Value": str(value)} for key, value in settings.items()]
+
+
+@contextlib.contextmanager
+def user_of(server: str, settings: Settings | None = None) -> Iterator[User]:
+    with Servers(server, settings={**FEW_PARTITIONS, **(settings or {})}) as servers, contextlib.closing(Link(servers.ports[1])) as link:
+        yield User(link)
+
+
+def test_workers_go_on_after_the_dead_letter_topic_is_deleted(server: str) -> None:
+    with user_of(server, {"group.share.partition.max.record.locks": 100}) as user:
+        user.create("dlq.jobs", {"errors.deadletterqueue.group.enable": "true"})
+        user.open_queue({"errors.deadletterqueue.topic.name": "dlq.jobs"})
+        user.call("DeleteTopics", 5, TopicNames=["dlq.jobs"], TimeoutMs=TIMEOUT_MS)
+        user.create("after-deletion", {})
+
+        user.send(1)
+        user.acknowledge(user.take(1), "reject")
+        for first in range(1, 300, 50):
+            user.send(50)
+            jobs = user.take(50)
+            assert jobs == list(range(first, first + 50))
+            user.acknowledge(jobs, "accept")
