@@ -14,6 +14,10 @@ from twin.schema import Message
 from twin.steps.queues import ACK_TYPES
 
 NOT_LEADER_OR_FOLLOWER = 6
+INVALID_TXN_STATE = 48
+PRODUCER_FENCED = 90
+
+CHECK_INTERVAL = "transaction.abort.timed.out.transaction.cleanup.interval.ms"
 TIMEOUT_MS = 60_000
 
 
@@ -54,6 +58,17 @@ class User:
     def send(self, count: int) -> None:
         records = codec.batch([int(time.time() * 1000)] * count)
         self.call("Produce", 12, Acks=-1, TimeoutMs=TIMEOUT_MS, TopicData=self.jobs(Records=records))
+
+    def begin(self, timeout_ms: int = TIMEOUT_MS) -> Message:
+        """Writes one job in a transaction. Returns the fields that name its producer."""
+        granted = self.call("InitProducerId", 5, TransactionalId="shop", TransactionTimeoutMs=timeout_ms)
+        producer = {"TransactionalId": "shop", "ProducerId": granted["ProducerId"], "ProducerEpoch": granted["ProducerEpoch"]}
+        records = codec.batch([int(time.time() * 1000)], granted["ProducerId"], granted["ProducerEpoch"], 0, codec.TRANSACTIONAL)
+        self.call("Produce", 12, TransactionalId="shop", Acks=-1, TimeoutMs=TIMEOUT_MS, TopicData=self.jobs(Records=records))
+        return producer
+
+    def until_transaction_is(self, state: str) -> None:
+        until(f"the transaction is {state}", lambda: self.call("ListTransactions", 1, StateFilters=[state])["TransactionStates"])
 
     def open_queue(self, settings: Settings, offset: int = 0) -> None:
         if settings:
@@ -107,3 +122,23 @@ def test_workers_go_on_after_the_dead_letter_topic_is_deleted(server: str) -> No
             jobs = user.take(50)
             assert jobs == list(range(first, first + 50))
             user.acknowledge(jobs, "accept")
+
+
+def test_a_late_commit_passes_until_the_next_check(server: str) -> None:
+    with user_of(server, {CHECK_INTERVAL: 2**31 - 1}) as user:
+        producer = user.begin(timeout_ms=1000)
+        until("the timeout has passed", lambda: user.call("ListTransactions", 1, DurationFilter=1500)["TransactionStates"])
+        user.call("EndTxn", 5, Committed=True, **producer)
+        user.until_transaction_is("CompleteCommit")
+
+
+def test_a_producer_goes_on_after_its_commit_came_too_late(server: str) -> None:
+    with user_of(server, {CHECK_INTERVAL: 100}) as user:
+        producer = user.begin(timeout_ms=2000)
+        user.until_transaction_is("CompleteAbort")
+
+        # Kafka Streams recovers only from PRODUCER_FENCED. Kafka 4.4.0 lacks that fix (KAFKA-20785).
+        refusal = INVALID_TXN_STATE if server == "kafka" else PRODUCER_FENCED
+        assert errors(user.ask("EndTxn", 5, Committed=True, **producer)) == {refusal}
+        user.call("EndTxn", 5, Committed=False, **producer)
+        user.call("EndTxn", 5, Committed=True, **user.begin())

@@ -89,6 +89,7 @@ fn usual_settings(plan: &Plan) -> String {
          min.insync.replicas={in_sync}
          offsets.topic.num.partitions=1
          offsets.topic.replication.factor={replicas}
+         transaction.abort.timed.out.transaction.cleanup.interval.ms=1
          transaction.state.log.num.partitions=1
          transaction.state.log.replication.factor={replicas}
          transaction.state.log.min.isr={in_sync}

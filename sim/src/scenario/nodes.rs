@@ -107,6 +107,7 @@ fn properties(
     text + &format!(
         "offsets.topic.num.partitions=1\n\
          offsets.topic.replication.factor={replicas}\n\
+         transaction.abort.timed.out.transaction.cleanup.interval.ms=1\n\
          transaction.state.log.num.partitions=1\n\
          transaction.state.log.replication.factor={replicas}\n\
          transaction.state.log.min.isr={majority}\n\

@@ -112,6 +112,15 @@ impl Plan {
             ("transaction.state.log.num.partitions", STATE_PARTITIONS),
             ("transaction.state.log.replication.factor", self.replicas()),
             ("transaction.state.log.min.isr", self.min_insync_replicas()),
+            // Most runs are shorter than the default intervals.
+            (
+                "transaction.abort.timed.out.transaction.cleanup.interval.ms",
+                1,
+            ),
+            (
+                "transaction.remove.expired.transaction.cleanup.interval.ms",
+                1,
+            ),
             ("offsets.topic.num.partitions", STATE_PARTITIONS),
             ("offsets.topic.replication.factor", self.replicas()),
             ("group.min.session.timeout.ms", 100),
@@ -120,10 +129,7 @@ impl Plan {
 
         let of_companions = (!self.services.is_empty()).then_some(super::companions::PROPERTIES);
 
-        for (key, value) in needed
-            .into_iter()
-            .chain(of_companions.into_iter().flatten())
-        {
+        for (key, value) in of_companions.into_iter().flatten().chain(needed) {
             if !text.contains(&format!("\n{key}=")) {
                 text.push_str(&format!("{key}={value}\n"));
             }

@@ -9,6 +9,7 @@ use milena_types::{Instant, Offset, Timestamp, TopicPartition};
 use milena_wire::Str;
 
 use crate::partitions::Partitions;
+use crate::settings::Settings;
 use crate::status::Status;
 use crate::transaction::{NO_TIMEOUT_MS, Transaction};
 
@@ -56,18 +57,18 @@ impl Entry {
 pub(crate) struct Entries {
     by_id: BTreeMap<Str, Entry>,
     deadlines: BTreeSet<(Instant, Str)>,
-    id_expiration: Duration,
+    settings: Settings,
     /// The latest time that was seen. `None` while the log is loaded; there are no deadlines yet.
     now: Option<Now>,
 }
 
 impl Entries {
-    /// No ids. One that is not used for `id_expiration` expires.
-    pub(crate) fn new(id_expiration: Duration) -> Entries {
+    /// No ids.
+    pub(crate) fn new(settings: Settings) -> Entries {
         Entries {
             by_id: BTreeMap::new(),
             deadlines: BTreeSet::new(),
-            id_expiration,
+            settings,
             now: None,
         }
     }
@@ -80,7 +81,7 @@ impl Entries {
         }
 
         for (id, entry) in &mut self.by_id {
-            entry.deadline = deadline(&entry.state, self.id_expiration, now);
+            entry.deadline = deadline(&entry.state, &self.settings, now);
             if let Some(deadline) = entry.deadline {
                 self.deadlines.insert((deadline, id.clone()));
             }
@@ -121,7 +122,7 @@ impl Entries {
             Some(before) if is_same_transaction => before.deadline,
             _ => self
                 .now
-                .and_then(|now| deadline(&state, self.id_expiration, now)),
+                .and_then(|now| deadline(&state, &self.settings, now)),
         };
 
         let decision = before.map_or(offset, |before| before.offset);
@@ -182,22 +183,29 @@ impl Entries {
     }
 }
 
-/// When the transaction times out, or the id expires. A decided transaction does neither.
-fn deadline(state: &Transaction, id_expiration: Duration, now: Now) -> Option<Instant> {
-    let (since, span) = match state.status {
+/// The first periodic check after the transaction has timed out, or the id has expired. Producers
+/// rely on Kafka accepting a late commit until that check. A decided transaction has no deadline.
+fn deadline(state: &Transaction, settings: &Settings, now: Now) -> Option<Instant> {
+    let (since, span, interval) = match state.status {
         Status::PrepareCommit | Status::PrepareAbort => return None,
         Status::Ongoing if state.timeout_ms == NO_TIMEOUT_MS => return None,
         Status::Ongoing => {
             let timeout_ms = u64::try_from(state.timeout_ms).unwrap_or_default();
-            (state.started, Duration::from_millis(timeout_ms))
+            let timeout = Duration::from_millis(timeout_ms);
+            (state.started, timeout, settings.timeout_check_interval)
         }
-        Status::Empty | Status::CompleteCommit | Status::CompleteAbort => {
-            (state.updated, id_expiration)
-        }
+        Status::Empty | Status::CompleteCommit | Status::CompleteAbort => (
+            state.updated,
+            settings.id_expiration,
+            settings.expiration_check_interval,
+        ),
     };
 
     let remaining = span.saturating_sub(age(since, now.wall));
-    Some(now.monotonic.after(remaining))
+    let due = now.monotonic.after(remaining);
+    let interval_nanos = u64::try_from(interval.as_nanos()).unwrap_or(u64::MAX);
+    let next_check = due.0.checked_next_multiple_of(interval_nanos);
+    Some(next_check.map_or(due, Instant))
 }
 
 /// How long ago `since` was. Zero if another node's clock was ahead.

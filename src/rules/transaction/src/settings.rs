@@ -10,6 +10,10 @@ pub struct Settings {
     /// `transactional.id.expiration.ms`: how long the coordinator keeps a transactional id that is
     /// not used.
     pub id_expiration: Duration,
+    /// `transaction.abort.timed.out.transaction.cleanup.interval.ms`.
+    pub timeout_check_interval: Duration,
+    /// `transaction.remove.expired.transaction.cleanup.interval.ms`.
+    pub expiration_check_interval: Duration,
     /// `transaction.two.phase.commit.enable`: whether producers may ask for transactions without a
     /// timeout (KIP-939).
     pub allows_two_phase_commit: bool,

@@ -51,7 +51,7 @@ impl Transactions {
             settings,
             coordinator_epoch,
             transaction_version: settings.transaction_version,
-            entries: Entries::new(settings.id_expiration),
+            entries: Entries::new(settings),
             producer_ids: ProducerIds::default(),
             waiting: Waiting::default(),
         }

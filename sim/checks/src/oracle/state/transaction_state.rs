@@ -190,6 +190,8 @@ mod tests {
             let settings = milena_transaction::Settings {
                 max_timeout: std::time::Duration::ZERO,
                 id_expiration: std::time::Duration::ZERO,
+                timeout_check_interval: std::time::Duration::ZERO,
+                expiration_check_interval: std::time::Duration::ZERO,
                 allows_two_phase_commit: false,
                 transaction_version: 2,
             };

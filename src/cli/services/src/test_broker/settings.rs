@@ -13,11 +13,15 @@ use crate::usual_ports;
 const LOGGER: &str = "milena::services::test_broker";
 
 /// Defaults that let tests use short timeouts, and spare them waiting.
-const QUICK: [(&str, &str); 7] = [
+const QUICK: [(&str, &str); 8] = [
     ("group.initial.rebalance.delay.ms", "0"),
     ("group.streams.initial.rebalance.delay.ms", "0"),
     ("group.min.session.timeout.ms", "100"),
     ("offsets.topic.num.partitions", "1"),
+    (
+        "transaction.abort.timed.out.transaction.cleanup.interval.ms",
+        "1",
+    ),
     ("transaction.state.log.num.partitions", "1"),
     ("share.coordinator.state.topic.num.partitions", "1"),
     // The journal only makes syncs faster.

@@ -44,7 +44,8 @@ pub(super) static KEYS: &[Key] = &[
         Kind::Int,
         Text("10000"),
         AtLeast(1),
-    ),
+    )
+    .supported("How often transactions that have timed out are aborted, in milliseconds."),
     key(
         "transaction.max.timeout.ms",
         Kind::Int,
@@ -68,7 +69,8 @@ pub(super) static KEYS: &[Key] = &[
         Kind::Int,
         Text("3600000"),
         AtLeast(1),
-    ),
+    )
+    .supported("How often transactional ids that have expired are removed, in milliseconds."),
     key(
         "transaction.state.log.load.buffer.size",
         Kind::Int,

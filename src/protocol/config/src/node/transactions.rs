@@ -15,6 +15,10 @@ pub struct TransactionsConfig {
     pub max_timeout: Duration,
     /// `transactional.id.expiration.ms`: how long a transactional id is kept that is not used.
     pub id_expiration: Duration,
+    /// `transaction.abort.timed.out.transaction.cleanup.interval.ms`.
+    pub timeout_check_interval: Duration,
+    /// `transaction.remove.expired.transaction.cleanup.interval.ms`.
+    pub expiration_check_interval: Duration,
     /// `transaction.two.phase.commit.enable`.
     pub allows_two_phase_commit: bool,
     /// `transaction.state.log.load.buffer.size`: how many bytes are read at once when a coordinator
@@ -38,6 +42,12 @@ impl TransactionsConfig {
         TransactionsConfig {
             max_timeout: ms("transaction.max.timeout.ms"),
             id_expiration: ms("transactional.id.expiration.ms"),
+            timeout_check_interval: ms(
+                "transaction.abort.timed.out.transaction.cleanup.interval.ms",
+            ),
+            expiration_check_interval: ms(
+                "transaction.remove.expired.transaction.cleanup.interval.ms",
+            ),
             allows_two_phase_commit: flag(settings, "transaction.two.phase.commit.enable"),
             load_buffer_bytes: count("transaction.state.log.load.buffer.size"),
             topic_partitions: int(settings, "transaction.state.log.num.partitions"),

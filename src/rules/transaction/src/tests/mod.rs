@@ -38,6 +38,8 @@ pub(super) const NEW: Producer = (-1, -1);
 pub(super) const SETTINGS: Settings = Settings {
     max_timeout: Duration::from_secs(900),
     id_expiration: Duration::from_secs(7 * 86_400),
+    timeout_check_interval: Duration::ZERO,
+    expiration_check_interval: Duration::ZERO,
     allows_two_phase_commit: false,
     transaction_version: 2,
 };

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{NEW, SETTINGS, World};
-use crate::Request;
+use crate::{Request, Settings};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -139,5 +139,29 @@ fn idle_ids_expire_but_open_transactions_never() {
     assert_eq!(w.describe("done"), "Empty 101/2");
     assert_eq!(w.describe("decided"), "PrepareCommit 102/1 t[0]");
     w.fail_over();
+    assert_eq!(w.describe("idle"), "TRANSACTIONAL_ID_NOT_FOUND");
+}
+
+#[test]
+fn transactions_and_ids_last_until_the_next_check() {
+    let mut w = World::with(Settings {
+        id_expiration: MINUTE,
+        timeout_check_interval: Duration::from_secs(25),
+        expiration_check_interval: Duration::from_secs(100),
+        ..SETTINGS
+    });
+    for id in ["late", "gone", "idle"] {
+        w.init(id, NEW);
+    }
+    w.add(5, "late", (100, 0), &[0]);
+    w.add(5, "gone", (101, 0), &[0]);
+
+    w.pass(Duration::from_secs(74));
+    assert_eq!(w.end(5, "late", (100, 0), true), "100/1");
+    w.pass(Duration::from_secs(1));
+    assert_eq!(w.describe("gone"), "PrepareAbort 101/1 t[0]");
+
+    assert_eq!(w.describe("idle"), "Empty 102/0");
+    w.pass(Duration::from_secs(25));
     assert_eq!(w.describe("idle"), "TRANSACTIONAL_ID_NOT_FOUND");
 }

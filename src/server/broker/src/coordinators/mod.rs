@@ -241,6 +241,8 @@ fn transactions(
     let settings = milena_transaction::Settings {
         max_timeout: transactions.max_timeout,
         id_expiration: transactions.id_expiration,
+        timeout_check_interval: transactions.timeout_check_interval,
+        expiration_check_interval: transactions.expiration_check_interval,
         allows_two_phase_commit: transactions.allows_two_phase_commit,
         // This is a placeholder: `TransactionRules::new_core` sets the current level.
         transaction_version: 0,
