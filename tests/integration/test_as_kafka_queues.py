@@ -4,6 +4,7 @@ import contextlib
 import time
 from collections.abc import Iterator
 
+import pytest
 from harness.lab import Settings
 from harness.servers import FEW_PARTITIONS, Servers
 from harness.waiting import until
@@ -142,3 +143,13 @@ def test_a_producer_goes_on_after_its_commit_came_too_late(server: str) -> None:
         assert errors(user.ask("EndTxn", 5, Committed=True, **producer)) == {refusal}
         user.call("EndTxn", 5, Committed=False, **producer)
         user.call("EndTxn", 5, Committed=True, **user.begin())
+
+
+@pytest.mark.parametrize(("commits", "offsets"), [(True, [0, 1, 2]), (False, [1, 2])])
+def test_a_worker_gets_the_offsets_of_markers(server: str, commits: bool, offsets: list[int]) -> None:
+    with user_of(server) as user:
+        user.open_queue({"share.isolation.level": "read_committed"})
+        user.call("EndTxn", 5, Committed=commits, **user.begin())
+        user.until_transaction_is("CompleteCommit" if commits else "CompleteAbort")
+        user.send(1)
+        assert user.take(9) == offsets

@@ -46,7 +46,8 @@ pub struct LogBatch {
     pub first_offset: Offset,
     /// Its last offset.
     pub last_offset: Offset,
-    /// False for a control batch, an empty batch, and an aborted one under `read_committed`.
+    /// False for an empty batch, and an aborted one under `read_committed`. As in Kafka, members get
+    /// transaction markers, and acknowledge them as gaps.
     pub is_deliverable: bool,
 }
 
@@ -99,7 +100,7 @@ impl SharePartition {
                 break;
             }
 
-            // Markers are skipped even when the fetch is full: one at the end of the log would
+            // Such a batch is skipped even when the fetch is full: one at the end of the log would
             // count as lag until the next fetch.
             if !batch.is_deliverable {
                 self.skip(position.min(offsets.start)..offsets.end);

@@ -1,5 +1,5 @@
 //! Reads batches of the log for a share group. Unlike a consumer's fetch, the broker must look into
-//! them: it hands out ranges of offsets, and skips markers and aborted records itself.
+//! them: it hands out ranges of offsets, and skips aborted records itself.
 
 use std::collections::BTreeMap;
 
@@ -144,13 +144,17 @@ pub(super) async fn of_download(
     Ok(batches)
 }
 
-/// The records of a batch of any format, after a check of its CRC.
+/// The records of a batch of any format, after a check of its CRC. A transaction marker has none,
+/// so it has no key to order by, and no content for a dead letter.
 pub(super) fn records(
     batch: &StoredBatch,
 ) -> Result<Box<dyn Iterator<Item = Result<Record, BatchError>>>, BatchError> {
     batch.check_crc()?;
     let limits = Limits::default();
     Ok(match batch {
+        StoredBatch::V2(batch) if batch.header.attributes.is_control() => {
+            Box::new(std::iter::empty())
+        }
         StoredBatch::V2(batch) => Box::new(batch.records(&limits)?),
         StoredBatch::Legacy(message) => Box::new(message.records(&limits)?),
     })
@@ -213,7 +217,7 @@ fn offsets_of(batch: &StoredBatch, position: Offset) -> LogBatch {
         StoredBatch::V2(batch) => LogBatch {
             first_offset: batch.header.base_offset,
             last_offset,
-            is_deliverable: !batch.header.attributes.is_control() && batch.header.records_count > 0,
+            is_deliverable: batch.header.records_count > 0,
         },
         // An old wrapper tells only its last offset. Clients report offsets without records as gaps.
         StoredBatch::Legacy(_) => LogBatch {
@@ -243,6 +247,7 @@ fn mark_aborted(aborted: &[AbortedTxn], batches: &mut [ReadBatch]) {
             .next();
         if let Some(((producer_id, _), start)) = next_abort
             && header.attributes.is_transactional()
+            && !header.attributes.is_control()
             && *producer_id == header.producer_id
             && *start <= header.base_offset
         {

@@ -205,7 +205,7 @@ fn a_huge_batch_is_cut_at_the_window() {
 }
 
 #[test]
-fn gaps_markers_and_aborted_batches_are_archived_without_a_delivery() {
+fn gaps_and_aborted_batches_are_archived_without_a_delivery() {
     let mut rig = Rig::new(with_locks(10), &[]);
     rig.log.end = 1_000_000;
     rig.log.append("..");
