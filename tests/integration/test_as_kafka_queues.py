@@ -153,3 +153,13 @@ def test_a_worker_gets_the_offsets_of_markers(server: str, commits: bool, offset
         user.until_transaction_is("CompleteCommit" if commits else "CompleteAbort")
         user.send(1)
         assert user.take(9) == offsets
+
+
+def test_a_fetch_is_filled_from_behind_the_jobs_that_are_taken(server: str) -> None:
+    with user_of(server) as user:
+        user.open_queue({})
+        for _ in range(6):
+            user.send(1)
+        assert user.take(3) == [0, 1, 2]
+        user.acknowledge([0], "release")
+        assert user.take(3) == [0, 3, 4]

@@ -64,6 +64,35 @@ impl SharePartition {
         }
     }
 
+    /// How far a fetch must read the log from `from` to find `max_records` records that it can get.
+    pub fn read_end(&self, from: Offset, max_records: u32) -> Offset {
+        let mut missing = i64::from(max_records).min(MAX_WINDOW);
+
+        // With order per key, only the read shows which records are available.
+        if self.key_order.is_some() {
+            return Offset(from.get().saturating_add(missing));
+        }
+
+        let mut available_end = from.next();
+        for (offsets, status) in self.ranges.within(from..self.ranges.end()) {
+            if status.state != State::Available {
+                continue;
+            }
+            let available = offsets.end.since(offsets.start);
+            if available >= missing {
+                return offsets.start.plus(missing);
+            }
+            missing -= available;
+            available_end = offsets.end;
+        }
+
+        if self.has_room() {
+            Offset(self.ranges.end().get().saturating_add(missing))
+        } else {
+            available_end
+        }
+    }
+
     /// Locks records of `batches` for a member, and returns them in ascending order.
     ///
     /// `batches` are all batches that the log has from `fetch.read_from` up to some offset, so the

@@ -148,14 +148,19 @@ impl Delivery {
         from: Offset,
         demand: &Demand<'_>,
     ) -> Result<Delivered, ShareError> {
-        let offset_count = if buggify!("share fetch: one batch at a time") {
+        let max_records = if buggify!("share fetch: one batch at a time") {
             1
         } else {
-            i64::from(demand.max_records).min(MAX_WINDOW)
+            demand.max_records
         };
+        let read_end = self.with_active(|active, _, _| active.core.read_end(from, max_records))?;
+        let Some(up_to) = read_end else {
+            return Ok(Delivered::default());
+        };
+
         let wanted = Wanted {
             from,
-            up_to: Offset(from.get().saturating_add(offset_count)),
+            up_to,
             limit: readable.limit(demand.isolation),
             max_bytes: demand.max_bytes.min(READ_BYTES_MAX),
             at_least_one_batch: demand.at_least_one_batch,

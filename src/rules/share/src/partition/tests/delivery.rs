@@ -37,6 +37,19 @@ fn a_range_ends_with_the_batch_in_which_it_reaches_the_batch_size() {
 }
 
 #[test]
+fn a_read_reaches_past_the_records_that_are_taken() {
+    for (locks, end_for_five) in [(100, 12), (10, 7)] {
+        let mut rig = Rig::new(with_locks(locks), &[TEN, TEN]);
+        rig.fetch("a", 10);
+        rig.acknowledge("a", 0, 0, RELEASE);
+        rig.acknowledge("a", 5, 6, RELEASE);
+
+        let ends = [1, 2, 5].map(|wanted| rig.partition.read_end(Offset::ZERO, wanted).get());
+        assert_eq!(ends, [1, 6, end_for_five]);
+    }
+}
+
+#[test]
 fn each_record_can_have_a_verdict_of_its_own() {
     let mut rig = Rig::new(DEFAULTS, &["......"]);
     rig.fetch("a", 6);
