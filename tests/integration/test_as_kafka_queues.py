@@ -17,6 +17,7 @@ from twin.steps.queues import ACK_TYPES
 NOT_LEADER_OR_FOLLOWER = 6
 INVALID_TXN_STATE = 48
 PRODUCER_FENCED = 90
+TRANSACTION_ABORTABLE = 120
 
 CHECK_INTERVAL = "transaction.abort.timed.out.transaction.cleanup.interval.ms"
 TIMEOUT_MS = 60_000
@@ -163,3 +164,11 @@ def test_a_fetch_is_filled_from_behind_the_jobs_that_are_taken(server: str) -> N
         assert user.take(3) == [0, 1, 2]
         user.acknowledge([0], "release")
         assert user.take(3) == [0, 3, 4]
+
+
+def test_offsets_outside_of_a_transaction_are_refused_alike_in_old_versions(server: str) -> None:
+    with user_of(server) as user:
+        producer = user.begin()
+        for version in (3, 4):
+            reply = user.ask("TxnOffsetCommit", version, GroupId="readers", Topics=user.jobs(CommittedOffset=1), **producer)
+            assert errors(reply) == {TRANSACTION_ABORTABLE}
