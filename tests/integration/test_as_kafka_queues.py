@@ -172,3 +172,12 @@ def test_offsets_outside_of_a_transaction_are_refused_alike_in_old_versions(serv
         for version in (3, 4):
             reply = user.ask("TxnOffsetCommit", version, GroupId="readers", Topics=user.jobs(CommittedOffset=1), **producer)
             assert errors(reply) == {TRANSACTION_ABORTABLE}
+
+
+def test_a_start_offset_beyond_the_end_shows_in_the_lag(server: str) -> None:
+    with user_of(server) as user:
+        user.send(1)
+        user.open_queue({}, offset=5)
+        asked = {"GroupId": "workers", "Topics": [{"TopicName": "jobs", "Partitions": [0]}]}
+        [group] = user.call("DescribeShareGroupOffsets", 1, Groups=[asked])["Groups"]
+        assert group["Topics"][0]["Partitions"][0]["Lag"] == -4

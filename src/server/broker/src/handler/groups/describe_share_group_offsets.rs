@@ -202,9 +202,9 @@ fn fill(
             partition.start_offset = state.start_offset;
             partition.leader_epoch = state.leader_epoch;
 
-            // An administrator can set a start offset beyond the end.
+            // As in Kafka, a start offset beyond the end gives a negative lag.
             if let (Some(position), Some(end)) = (share_groups::position(state), end) {
-                partition.lag = (end.get() - position.get()).max(0);
+                partition.lag = end.get() - position.get();
             }
         }
         Err(error) => {
