@@ -30,7 +30,7 @@ def cluster(lab: Lab) -> Cluster:
     return Cluster(lab)
 
 
-@pytest.fixture
+@pytest.fixture(scope="session")
 def server() -> str:
     """What `harness.servers` starts. With SERVER=kafka, the same test shows how its user fares on Apache Kafka."""
     return "kafka" if os.environ.get("SERVER") == "kafka" else programs.milena()

@@ -1,0 +1,1 @@
+"""Logs of many shapes, and the clients that read them."""
