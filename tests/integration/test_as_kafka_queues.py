@@ -181,3 +181,11 @@ def test_a_start_offset_beyond_the_end_shows_in_the_lag(server: str) -> None:
         asked = {"GroupId": "workers", "Topics": [{"TopicName": "jobs", "Partitions": [0]}]}
         [group] = user.call("DescribeShareGroupOffsets", 1, Groups=[asked])["Groups"]
         assert group["Topics"][0]["Partitions"][0]["Lag"] == -4
+
+
+def test_a_reply_leaves_out_a_partition_of_which_nothing_was_asked(server: str) -> None:
+    with user_of(server) as user:
+        user.send(1)
+        user.open_queue({})
+        assert user.in_session("ShareFetch", MinBytes=1, MaxBytes=0, MaxRecords=0, Topics=user.jobs())["Responses"] == []
+        assert user.in_session("ShareAcknowledge", Topics=user.jobs())["Responses"] == []

@@ -362,9 +362,6 @@ impl Active {
 }
 
 impl PendingWrite {
-    /// For an acknowledgement that needs no write.
-    pub(crate) const NONE: PendingWrite = PendingWrite(None);
-
     /// Waits until the share coordinator has committed the acknowledgement.
     pub(crate) async fn durable(self) -> Result<(), ShareError> {
         let Some(receiver) = self.0 else {

@@ -126,7 +126,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         }
 
         // The first response of a session names all partitions, and later ones those with news.
-        if epoch == INITIAL_EPOCH {
+        if epoch == INITIAL_EPOCH && wants_records {
             for id in &fetch.partitions {
                 answers.of(*id);
             }

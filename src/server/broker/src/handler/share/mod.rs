@@ -83,6 +83,7 @@ async fn apply(
     let mut applied = Vec::new();
     for (id, batches) in acknowledgements {
         let outcome = match find(&snapshot, access, id) {
+            Ok(_) if batches.is_empty() => continue,
             Ok(found) => apply_to(broker, session, found, &batches, may_renew).await,
             Err(code) => Err(code.into()),
         };
@@ -98,9 +99,6 @@ async fn apply_to(
     batches: &[Acknowledgement<'_>],
     may_renew: bool,
 ) -> Result<PendingWrite, ShareError> {
-    if batches.is_empty() {
-        return Ok(PendingWrite::NONE);
-    }
     if !may_renew && batches.iter().any(|batch| batch.types.contains(&RENEW)) {
         return Err(ShareError::because(
             ErrorCode::InvalidRequest,
