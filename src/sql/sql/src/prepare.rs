@@ -192,7 +192,7 @@ async fn writer(services: &dyn Services, source: &Source, part: &Part) -> Result
     let uses_registry = part.encoding.format.in_registry().is_some();
     let derived = match part.schema(&source.name)? {
         Some(derived) if uses_registry => derived,
-        _ => return Writer::new(part, None),
+        _ => return Ok(Writer::new(part, None)?),
     };
 
     if let Some(found) = registered(services, source, part).await? {
@@ -213,7 +213,7 @@ async fn writer(services: &dyn Services, source: &Source, part: &Part) -> Result
     }
 
     let id = services.register(&subject(source, part), &derived).await?;
-    Writer::new(part, Some((id, derived)))
+    Ok(Writer::new(part, Some((id, derived)))?)
 }
 
 pub async fn row_writer(services: &dyn Services, source: &Source) -> Result<RowWriter> {
