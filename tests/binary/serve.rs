@@ -104,9 +104,10 @@ fn a_locked_directory_is_rejected_without_changes() {
 }
 
 #[test]
-fn directories_with_other_files_are_rejected_without_changes() {
+fn directories_with_other_folders_are_rejected_without_changes() {
     let data = Scratch::new("foreign");
-    fs::write(data.path().join("letters.txt"), "not a log directory")
+    fs::create_dir(data.path().join("letters")).expect("a folder can be created");
+    fs::write(data.path().join("letters/first.txt"), "not a log directory")
         .expect("a file can be written");
     let before = contents(data.path());
     let address = format!("127.0.0.1:{}", free_port());

@@ -1,6 +1,6 @@
 //! Checks, locks and formats the log directories of a node. Directories of another node or with
-//! other files are rejected, and then nothing is changed in any of them. A directory with a disk
-//! error is skipped, unless it is the one for the metadata log.
+//! data of an unknown owner are rejected, and then nothing is changed in any of them. A directory
+//! with a disk error is skipped, unless it is the one for the metadata log.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use milena_log::meta_properties::{MetaProperties, UNASSIGNED};
 use milena_metalog::names::BOOTSTRAP_RECORDS;
 use milena_metalog::{Endpoint, MetaFormat, MetaLogError, ReplicaKey, Voter};
 use milena_probe::sometimes;
-use milena_runtime::{Disk, Entry, Runtime, io};
+use milena_runtime::{Disk, Entry, EntryKind, Runtime, io};
 use milena_types::{DirectoryId, NodeId};
 
 use crate::KRAFT_VERSIONS;
@@ -42,7 +42,7 @@ pub enum DirectoryError {
         /// The system's error.
         error: io::Error,
     },
-    /// It contains other files.
+    /// It contains folders, or the files of an earlier node.
     #[error(
         "{path} has files (such as {first:?}) but no meta.properties, so it is not a log \
          directory; choose an empty directory with --data"
@@ -376,7 +376,10 @@ async fn inspect(runtime: &Runtime, path: &str) -> Result<(), DirectoryError> {
         .peek(path)
         .await
         .map_err(|error| unusable(path, error))?;
-    refuse_foreign(path, entries.as_deref().unwrap_or_default())
+    for name in unrelated_files(path, entries.as_deref().unwrap_or_default())? {
+        tracing::warn!("the new data directory {path} has the file {name:?}, which is ignored");
+    }
+    Ok(())
 }
 
 async fn mount(runtime: &Runtime, path: &str, role: Role) -> Result<Mounted, DirectoryError> {
@@ -602,13 +605,16 @@ pub(crate) async fn is_formatted(runtime: &Runtime, path: &str) -> bool {
     entries.iter().any(|entry| entry.name == META_PROPERTIES)
 }
 
-/// Rejects a directory with other files. Without `meta.properties`, it must be empty, or contain
-/// only the files of an interrupted formatting.
-fn refuse_foreign(path: &str, entries: &[Entry]) -> Result<(), DirectoryError> {
+/// The files of other programs in a directory without `meta.properties`, such as `.gitkeep`.
+///
+/// Fails if the directory may hold data. A folder may be a partition, and a link may lead to one.
+/// The checkpoints and the mark of a clean stop would vouch for logs that a new node does not have.
+fn unrelated_files<'e>(path: &str, entries: &'e [Entry]) -> Result<Vec<&'e str>, DirectoryError> {
     if entries.iter().any(|entry| entry.name == META_PROPERTIES) {
-        return Ok(());
+        return Ok(Vec::new());
     }
 
+    // An interrupted formatting leaves these behind.
     let is_expected = |name: &str| {
         [METADATA_LOG, "lost+found", ".lock"].contains(&name)
             || [META_PROPERTIES, BOOTSTRAP_RECORDS]
@@ -616,13 +622,21 @@ fn refuse_foreign(path: &str, entries: &[Entry]) -> Result<(), DirectoryError> {
                 .any(|written| name.starts_with(written))
     };
 
-    match entries.iter().find(|entry| !is_expected(&entry.name)) {
-        None => Ok(()),
-        Some(entry) => Err(DirectoryError::Foreign {
-            path: path.to_owned(),
-            first: entry.name.clone(),
-        }),
+    let mut unrelated = Vec::new();
+    for entry in entries.iter().filter(|entry| !is_expected(&entry.name)) {
+        let name = entry.name.as_str();
+        let is_of_node = name.ends_with("-offset-checkpoint")
+            || name.starts_with(".milena-")
+            || name == ".kafka_cleanshutdown";
+        if is_of_node || entry.kind != EntryKind::File {
+            return Err(DirectoryError::Foreign {
+                path: path.to_owned(),
+                first: name.to_owned(),
+            });
+        }
+        unrelated.push(name);
     }
+    Ok(unrelated)
 }
 
 /// Formats `disk` for a new cluster in which `node` is the only voter.
@@ -656,14 +670,17 @@ async fn format(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use milena_runtime::EntryKind;
 
     fn entries(names: &[&str]) -> Vec<Entry> {
         names
             .iter()
             .map(|name| Entry {
                 name: (*name).to_owned(),
-                kind: EntryKind::File,
+                kind: if name.ends_with("-0") {
+                    EntryKind::Directory
+                } else {
+                    EntryKind::File
+                },
             })
             .collect()
     }
@@ -673,6 +690,7 @@ mod tests {
         for ours in [
             &[][..],
             &["lost+found"],
+            &[".gitkeep", ".DS_Store", "starts.txt"],
             &["__cluster_metadata-0", "meta.properties.tmp"],
             &[
                 "__cluster_metadata-0",
@@ -681,12 +699,17 @@ mod tests {
             ],
             &["a-0", "meta.properties"],
         ] {
-            assert!(refuse_foreign("d", &entries(ours)).is_ok(), "{ours:?}");
+            assert!(unrelated_files("d", &entries(ours)).is_ok(), "{ours:?}");
         }
 
-        for foreign in [&["letters.txt"][..], &["__cluster_metadata-0", "orders-0"]] {
+        for foreign in [
+            &[".kafka_cleanshutdown"][..],
+            &[".milena-journal"],
+            &["__cluster_metadata-0", "recovery-point-offset-checkpoint"],
+            &["__cluster_metadata-0", "orders-0"],
+        ] {
             assert!(
-                refuse_foreign("d", &entries(foreign)).is_err(),
+                unrelated_files("d", &entries(foreign)).is_err(),
                 "{foreign:?}"
             );
         }
