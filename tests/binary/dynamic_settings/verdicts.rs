@@ -26,10 +26,6 @@ const BROKER: i8 = 4;
 /// The intended differences: a part of the request, and the reason.
 const INTENDED: &[(&str, &str)] = &[
     (
-        "log.cleaner.thread=",
-        "a misspelt key would silently have no effect",
-    ),
-    (
         ".class=x",
         "no class is loaded, and a listener that would use it is refused",
     ),

@@ -28,7 +28,7 @@ const THREAD_COUNTS: [&str; 9] = [
 
 impl Settings {
     /// The controller's check of the values that a request sets for a broker or for all brokers. As
-    /// in a file, an unknown key is accepted unless it looks misspelt.
+    /// in a file, an unknown key is accepted unless it is a misspelling of a critical one.
     pub fn check_dynamic<'a>(
         &self,
         changed: impl IntoIterator<Item = (&'a str, &'a str)>,

@@ -1,6 +1,6 @@
 //! Keys that Kafka 4.4's brokers do not have. Kafka ignores them, since a plug-in may read them,
-//! and so does Milena. Only misspelt keys are errors: otherwise the setting would silently have no
-//! effect.
+//! and so does Milena. A misspelt key is an error only if protection or data depends on it, or if
+//! it was typed on the command line.
 
 use crate::key::Key;
 use crate::{
@@ -8,7 +8,38 @@ use crate::{
     security_keys, suggest, topic_key,
 };
 
-/// The warning that `key` is ignored, or an error if it is a misspelt key.
+/// The beginnings of the keys, besides the security keys, whose defaults must not apply by mistake.
+const CRITICAL: &[&str] = &[
+    // The node would start without its data, or as a cluster of its own.
+    "broker.id",
+    "controller.quorum.bootstrap.servers",
+    "controller.quorum.voters",
+    "log.dir",
+    "metadata.log.dir",
+    "node.id",
+    "process.roles",
+    // Records would be deleted, or have fewer copies.
+    "default.replication.factor",
+    "delete.topic.enable",
+    "log.cleanup.policy",
+    "log.retention.hours",
+    "log.retention.minutes",
+    "log.retention.ms",
+    "min.insync.replicas",
+    "offsets.retention.minutes",
+    // A listener or a request would be less protected.
+    "alter.config.policy.class.name",
+    "client.quota.callback.class",
+    "controller.listener.names",
+    "create.topic.policy.class.name",
+    "inter.broker.listener.name",
+    "listeners",
+    // No file for Kafka has Milena's own keys.
+    "http.listeners",
+    "milena.",
+];
+
+/// The warning that `key` is ignored, or an error if it must not be.
 pub(crate) fn ignore(key: &str, origin: &Origin) -> Result<String, ConfigError> {
     // A line that was copied from a Compose file has the name of the variable.
     let plain = key
@@ -55,6 +86,13 @@ pub(crate) fn ignore(key: &str, origin: &Origin) -> Result<String, ConfigError> 
 
     let known = broker_keys().chain(own_keys()).map(Key::name);
     if let Some(suggestion) = suggest::nearest(key, known) {
+        let is_critical = CRITICAL.iter().any(|start| suggestion.starts_with(*start));
+        if !is_critical && *origin != Origin::CommandLine {
+            return Ok(format!(
+                "{origin}: unknown key `{key}` is ignored; did you mean `{suggestion}`?"
+            ));
+        }
+
         return Err(ConfigError::UnknownKey {
             key: key.to_owned(),
             origin: origin.clone(),

@@ -198,11 +198,24 @@ fn the_command_line_overrides_the_file() {
 }
 
 #[test]
-fn misspelt_keys_are_refused_with_line_and_suggestion() {
+fn a_misspelt_key_that_guards_nothing_gets_a_warning() {
+    let (config, warnings) = load("num.partition=3");
+    assert_eq!(config.num_partitions, 1);
+    assert_eq!(
+        warnings,
+        [
+            "server.properties line 1: unknown key `num.partition` is ignored; did you mean \
+             `num.partitions`?"
+        ]
+    );
+}
+
+#[test]
+fn misspelt_critical_keys_are_refused_with_line_and_suggestion() {
     for (wrong, meant) in [
-        ("log.segement.bytes", "log.segment.bytes"),
+        ("controller.quorum.voter", "controller.quorum.voters"),
         ("log.retention.hour", "log.retention.hours"),
-        ("num.partition", "num.partitions"),
+        ("min.insync.replica", "min.insync.replicas"),
         ("LOG_DIRS", "log.dirs"),
     ] {
         assert_eq!(
