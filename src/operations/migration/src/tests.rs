@@ -24,7 +24,8 @@ fn every_refused_setting_of_a_file_is_found() {
          listener.name.client.plain.sasl.server.callback.handler.class=org.example.Ldap
          config.providers=vault
          config.providers.vault.class=org.example.Vault
-         metric.reporters=org.example.Reporter",
+         metric.reporters=org.example.Reporter
+         broker.rack=${vault:rack}",
     );
 
     let refused = ["Kerberos", "Ldap", "vault.class", "Authorizer", "Policy"];

@@ -9,6 +9,7 @@ use crate::roles::roles;
 use crate::sources::environment::first_start::{FirstStart, first_start};
 use crate::sources::environment::layers::Layers;
 use crate::sources::environment::{EnvironmentSettings, Variables, bitnami, java_options};
+use crate::sources::providers::unsupported_providers;
 use crate::{ConfigError, ConfigSources, Setting, Settings, resolve_providers};
 
 /// The settings of a node from all sources, for [`ServerConfig::new`](crate::ServerConfig::new).
@@ -63,7 +64,9 @@ impl NodeSettings {
             ));
         }
 
-        let settings = resolve_providers(layers.all().cloned().collect(), sources)?;
+        let written: Vec<Setting> = layers.all().cloned().collect();
+        warnings.extend(unsupported_providers(&written)?);
+        let settings = resolve_providers(written, sources)?;
         Ok(NodeSettings {
             settings,
             warnings,

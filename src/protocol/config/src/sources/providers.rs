@@ -91,6 +91,26 @@ enum Kind {
     Directory(AllowedPaths),
     /// A provider without a class, which Kafka ignores.
     Nothing,
+    /// A Java class, which cannot be loaded. Only a variable that needs it is an error.
+    Unsupported,
+}
+
+/// One warning for each provider of `settings` that cannot be loaded.
+pub(crate) fn unsupported_providers(settings: &[Setting]) -> Result<Vec<String>, ConfigError> {
+    let mut warnings = Vec::new();
+    for provider in providers(settings)? {
+        if matches!(provider.kind, Kind::Unsupported) {
+            warnings.push(unsupported(&provider.name));
+        }
+    }
+    Ok(warnings)
+}
+
+fn unsupported(provider: &str) -> String {
+    format!(
+        "{PROVIDERS}.{provider}.class is not loaded: Milena supports only Kafka's \
+         EnvVarConfigProvider, FileConfigProvider and DirectoryConfigProvider"
+    )
 }
 
 fn providers(settings: &[Setting]) -> Result<Vec<Provider>, ConfigError> {
@@ -144,11 +164,7 @@ fn kind(settings: &[Setting], name: &str) -> Result<Kind, ConfigError> {
         }
         Some("FileConfigProvider") => Ok(Kind::File(paths()?)),
         Some("DirectoryConfigProvider") => Ok(Kind::Directory(paths()?)),
-        _ => Err(refuse(
-            class,
-            "Milena supports only Kafka's EnvVarConfigProvider, FileConfigProvider and \
-             DirectoryConfigProvider",
-        )),
+        _ => Ok(Kind::Unsupported),
     }
 }
 
@@ -311,7 +327,7 @@ fn is_read(key: &str) -> bool {
 enum Missing {
     /// The provider does not have it. Kafka leaves the text unchanged.
     Unset(String),
-    /// It cannot be read. Kafka does not start either.
+    /// It cannot be read, so the text of the variable must not take its place.
     Unreadable(String),
 }
 
@@ -333,6 +349,7 @@ impl Kind {
 
         match self {
             Kind::Nothing => unset(format!("config.providers.{provider}.class is not set")),
+            Kind::Unsupported => Err(Missing::Unreadable(unsupported(provider))),
             Kind::Environment(_) if !path.is_empty() => Err(Missing::Unreadable(
                 "an environment variable has no path".to_owned(),
             )),
@@ -551,14 +568,17 @@ mod tests {
             refused("config.providers.env.param.allowlist.pattern=(")
                 .contains("not a valid regular expression")
         );
+    }
 
+    #[test]
+    fn an_unknown_class_is_an_error_only_for_its_variables() {
         let vault = "config.providers=v\nconfig.providers.v.class=com.example.Vault";
-        assert!(
-            load(vault)
-                .unwrap_err()
-                .to_string()
-                .starts_with("f line 2: `config.providers.v.class`: Milena supports")
-        );
+        load(vault).unwrap();
+
+        for key in ["ssl.key.password", "password.of.a.client"] {
+            let message = refused(&format!("{vault}\n{key}=${{v:secret}}"));
+            assert!(message.contains("v.class is not loaded"), "{message}");
+        }
     }
 
     #[test]
