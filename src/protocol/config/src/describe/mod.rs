@@ -233,6 +233,15 @@ fn resource_value(
         }
     }
 
+    // Kafka omits a default in another unit, such as `log.retention.hours`, if no broker key is set.
+    let own_values = usize::from(own.contains_key(key.name()));
+    if let Some(first) = synonyms.get(own_values)
+        && first.source == ConfigSource::Default
+        && first.name != key.broker_synonyms()[0].0
+    {
+        synonyms.truncate(own_values);
+    }
+
     // Kafka lists the default of a key that inherits nothing only for groups.
     if own_source == ConfigSource::DynamicGroup
         && key.broker_synonyms().is_empty()
@@ -482,6 +491,10 @@ mod tests {
             (of_none.value.as_deref(), of_none.source),
             (Some("604800000"), ConfigSource::Default)
         );
+
+        assert!(of_none.synonyms.is_empty());
+        let of_topic = retention(&Settings::default(), &[own], &[]);
+        assert_eq!(of_topic.synonyms.len(), 1);
 
         let all = retention(&node, &[own], &[cluster]).synonyms;
         let all: Vec<(&str, Option<&str>)> = all
