@@ -94,10 +94,12 @@ impl Claims {
         }
     }
 
-    /// Checks the times and takes the subject from the claim `subject_claim`.
+    /// Checks the times and takes the subject from the claim `subject_claim`. The token is not
+    /// valid before the times in the claims `starts`.
     pub fn accept(
         &self,
         subject_claim: &str,
+        starts: &[&str],
         now: Timestamp,
         skew_ms: i64,
     ) -> Result<Accepted, String> {
@@ -110,7 +112,7 @@ impl Claims {
             ));
         }
 
-        for name in ["nbf", "iat"] {
+        for &name in starts {
             let Some(time) = self.time(name)? else {
                 continue;
             };
@@ -266,6 +268,8 @@ impl SignedTokens {
         if claims.time("iat")?.is_none() {
             return Err("the token has no `iat`".to_owned());
         }
-        claims.accept(&self.subject_claim, now, self.skew_ms)
+
+        // As in Kafka, `iat` may be in the future: the provider's clock may run ahead.
+        claims.accept(&self.subject_claim, &["nbf"], now, self.skew_ms)
     }
 }

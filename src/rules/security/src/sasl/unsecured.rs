@@ -42,7 +42,7 @@ impl UnsecuredTokens {
 
         let claims: Claims = jwt.claims()?;
 
-        let accepted = claims.accept(&self.subject_claim, now, self.skew_ms)?;
+        let accepted = claims.accept(&self.subject_claim, &["nbf", "iat"], now, self.skew_ms)?;
         let scopes = claims.strings(&self.scope_claim);
         let has_scopes = self
             .required_scopes

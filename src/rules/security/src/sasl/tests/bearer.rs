@@ -182,7 +182,7 @@ fn claims_are_checked_with_the_skew() {
         (json!({"iat": null}), "no `iat`"),
         (json!({"nbf": 1530, "iat": 1530}), "User:ann"),
         (json!({"nbf": 1531}), "`nbf` is 31 s in the future"),
-        (json!({"iat": 1531}), "`iat` is 31 s in the future"),
+        (json!({"iat": 1531}), "User:ann"),
         (json!({"aud": "kafka2"}), "audience `kafka2`"),
         (json!({"aud": null}), "audience"),
         (json!({"iss": "https://issuer.test/"}), "issuer"),
