@@ -12,9 +12,11 @@ use crate::{Identity, Principal};
 /// length.
 pub(super) struct PlainUsers {
     key: hmac::Key,
-    hashes: BTreeMap<String, hmac::Tag>,
+    /// Each password as it is written, and as a Java client sends it after it has read the same
+    /// text from a properties file: Java takes the bytes of UTF-8 for Latin-1.
+    hashes: BTreeMap<String, [hmac::Tag; 2]>,
     /// What the password of an unknown user is compared with.
-    no_password: hmac::Tag,
+    no_password: [hmac::Tag; 2],
 }
 
 impl PlainUsers {
@@ -27,7 +29,10 @@ impl PlainUsers {
         }
 
         let key = hmac::Key::new(hmac::HMAC_SHA256, &[]);
-        let hash = |password: &str| hmac::sign(&key, password.as_bytes());
+        let hash = |password: &str| {
+            let as_latin1: String = password.bytes().map(char::from).collect();
+            [password, as_latin1.as_str()].map(|form| hmac::sign(&key, form.as_bytes()))
+        };
         let hashes: BTreeMap<_, _> = settings
             .options_after("user_")
             .map(|(user, password)| (user.to_owned(), hash(password)))
@@ -72,7 +77,8 @@ impl PlainUsers {
         // exist.
         let hash = self.hashes.get(&*name);
         let expected = hash.unwrap_or(&self.no_password);
-        if hmac::verify(&self.key, password, expected.as_ref()).is_err() {
+        let is_right = |form: &hmac::Tag| hmac::verify(&self.key, password, form.as_ref()).is_ok();
+        if !expected.iter().any(is_right) {
             let reason = if hash.is_some() {
                 "wrong password"
             } else {
