@@ -102,7 +102,7 @@ impl World {
 
     fn client(&self, secret: &str) -> SaslClient {
         let jaas = format!(
-            "OAuthBearerLoginModule required clientId=app clientSecret={secret} scope='a b';"
+            "OAuthBearerLoginModule required clientId=app clientSecret={secret} scope='a b%20c';"
         );
         let settings = settings(&[
             ("sasl.oauthbearer.token.endpoint.url", &self.url),
@@ -187,7 +187,7 @@ fn a_token_is_reused_renewed_in_time_and_kept_while_the_provider_is_down() {
         assert_eq!(token_of(&client).await.unwrap(), "first");
         assert_eq!(
             world.requests(),
-            ["/realm/?p=1 grant_type=client_credentials&scope=a%20b"]
+            ["/realm/?p=1 grant_type=client_credentials&scope=a%20b%20c"]
         );
         world.pass(1);
         assert_eq!(token_of(&client).await.unwrap(), "second");

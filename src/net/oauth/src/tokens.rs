@@ -52,7 +52,12 @@ pub fn attach(runtime: &Runtime, client: SaslClient) -> Result<SaslClient, Setti
     let id = as_sent(&credentials.id);
     let secret = as_sent(&credentials.secret);
     let scope = match &credentials.scope {
-        Some(scope) => format!("&scope={}", encode(scope)),
+        Some(scope) if credentials.is_encoded => format!("&scope={}", encode(scope)),
+        Some(scope) => {
+            // Kafka sends the scope as it is written, so its users may have encoded it themselves.
+            let plain = percent_encoding::percent_decode_str(scope).decode_utf8_lossy();
+            format!("&scope={}", encode(&plain))
+        }
         None => String::new(),
     };
 
