@@ -96,11 +96,10 @@ def check_kcat(address, client):
     print("ok: kcat writes and reads 20 MB over mutual TLS")
 
 
-def check_start(binary, directory, ca, expired):
+def check_start(binary, directory, ca):
     """Each mistake ends the start with its sentence, before the data directory is formatted."""
     tls = ["listeners=SSL://127.0.0.1:0", f"ssl.keystore.password={PASSWORD}"]
     for settings, reason in [
-        ([*tls, f"ssl.keystore.location={expired.p12}"], "CN=expired expired on"),
         ([*tls, f"ssl.keystore.location={KEYTOOL}/ec.jks"], "cannot be decrypted with ssl.keystore.password"),
         ([*tls, f"ssl.keystore.location={KEYTOOL}/ec.p12"], "cannot be decrypted with ssl.keystore.password"),
         ([*tls, f"ssl.keystore.location={ca.certificate}"], "has no private key"),
@@ -147,7 +146,7 @@ def main(server):
             check_kcat(cluster.bootstrap("MUTUAL"), issued["mapped"])
             assert PASSWORD not in cluster.log() and "BEGIN" not in cluster.log()
         if server != "kafka":
-            check_start(server, directory, ca, expired)
+            check_start(server, directory, ca)
             check_open_listener(server, directory)
 
 

@@ -30,8 +30,8 @@ pub struct TlsAcceptor {
 }
 
 impl TlsAcceptor {
-    /// Reads the stores and checks them: format, passwords, that the key belongs to the
-    /// certificate, and that the certificate is valid now.
+    /// Reads the stores and checks them: format, passwords, and that the key belongs to the
+    /// certificate. An expired certificate gets a warning.
     pub async fn load(runtime: &Runtime, settings: TlsSettings) -> Result<TlsAcceptor, TlsError> {
         TlsAcceptor::load_for(runtime, settings, Peers::Trusted).await
     }

@@ -10,12 +10,13 @@ use rustls::sign::{CertifiedKey, SigningKey};
 
 use crate::TlsError;
 use crate::der::{self, BIT_STRING, EXPLICIT, INTEGER, OCTET_STRING, SEQUENCE};
-use crate::own_chain::is_issued_by;
+use crate::own_chain::{OwnChain, is_issued_by};
 use crate::stores::Store;
 use crate::x509::certificate::Certificate;
 
-/// The keys of `store` that can be used now, in its order. There is at least one: a store that has
-/// grown over the years may also hold keys that have expired.
+/// The keys of `store` that can be used now, in its order: a store that has grown over the years
+/// may also hold keys that have expired. There is at least one, which is outside its dates only if
+/// all are.
 pub(crate) fn certified_keys(
     store: &Store,
     now: UnixTime,
@@ -29,15 +30,28 @@ pub(crate) fn certified_keys(
     }
 
     let mut usable = Vec::new();
+    let mut outdated = None;
     let mut problems = Vec::new();
     for key in &store.keys {
         match certified_key(key, &certificates, now) {
-            Ok(key) => usable.push(Arc::new(key)),
+            Ok(key) => {
+                let dates = OwnChain::of(&key)?.check_leaf_dates(now);
+                if let Err(error) = dates {
+                    problems.push(store.refuse(&format!("cannot be used: {error}")));
+                    outdated = outdated.or(Some(key));
+                } else {
+                    usable.push(Arc::new(key));
+                }
+            }
             Err(predicate) => problems.push(store.refuse(&predicate)),
         }
     }
 
     if usable.is_empty() {
+        if let Some(key) = outdated {
+            return Ok(vec![Arc::new(key)]);
+        }
+
         let first = problems.into_iter().next();
         return Err(first.unwrap_or_else(|| store.refuse("has no private key")));
     }
@@ -95,8 +109,6 @@ fn certified_key(
         };
         return Err(predicate.to_owned());
     };
-    leaf.check_validity(now)
-        .map_err(|error| format!("cannot be used: {error}"))?;
 
     let mut chain = vec![leaf];
     while let Some(issuer) = next_issuer(&chain, all, now) {

@@ -43,6 +43,11 @@ impl<'a> OwnChain<'a> {
         ends.fold(self.leaf.not_after(), i64::min)
     }
 
+    /// Fails if the side's own certificate has expired, or is not valid yet.
+    pub(crate) fn check_leaf_dates(&self, now: UnixTime) -> Result<(), InvalidCertificate> {
+        self.leaf.check_validity(now)
+    }
+
     /// Fails if a peer that has only the root would refuse this chain.
     pub(crate) fn check(&self, now: UnixTime) -> Result<(), InvalidCertificate> {
         self.leaf.check_validity(now)?;

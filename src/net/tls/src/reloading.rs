@@ -173,6 +173,13 @@ impl<C: Side> Reloading<C> {
             let expiry = parts.expiry;
             if let Some(key) = &key {
                 let chain = OwnChain::of(key)?;
+
+                // A listener opens with an expired certificate, which its clients refuse until it is
+                // renewed. An error would stop replication and all other listeners too.
+                if !C::IS_SERVER || old.is_some() {
+                    chain.check_leaf_dates(parts.now())?;
+                }
+
                 if let Some(old_key) = old.as_ref().and_then(|old| old.key.as_ref()) {
                     // A client that trusts only its own certificate must keep the same one as the
                     // listener.

@@ -122,8 +122,6 @@ fn mistakes_are_found_before_the_first_connection() {
             &[],
         );
         world.join("weak", &["weak.key", "weak.crt"]);
-        world.issue("old", "/CN=old", "ca", LOCALHOST);
-        world.sign("old", "ca", LOCALHOST, "-days -1");
 
         for (settings, reason) in [
             ("missing", "ssl.keystore.location: cannot open"),
@@ -131,7 +129,6 @@ fn mistakes_are_found_before_the_first_connection() {
             ("server.key", "has no certificate"),
             ("mixed", "does not belong to its certificate"),
             ("weak", "RSA with 2048"),
-            ("old.pem", "CN=old expired on"),
             (
                 "server.pem; enabled.protocols=TLSv1.1",
                 "must contain TLSv1.2 or TLSv1.3",
@@ -158,6 +155,41 @@ fn mistakes_are_found_before_the_first_connection() {
             between_nodes.map_err(|error| error.to_string()),
             "would not accept each other",
         );
+    });
+}
+
+#[test]
+fn an_expired_certificate_stops_only_the_clients_of_its_listener() {
+    in_world(async |world| {
+        world.issue("old", "/CN=old", "ca", LOCALHOST);
+        world.sign("old", "ca", LOCALHOST, "-days -1");
+        let expired = "keystore.location=old.pem; truststore.location=ca.crt";
+        let trust = "truststore.location=ca.crt";
+
+        let acceptor = world.acceptor(expired).await.unwrap();
+        assert_refused(
+            world.server_name(&acceptor, trust, "localhost").await,
+            "CN=old expired on",
+        );
+
+        world.issue("renewed", "/CN=old", "ca", LOCALHOST);
+        acceptor
+            .reconfigure(world.settings("keystore.location=renewed.pem"))
+            .await;
+        world
+            .server_name(&acceptor, trust, "localhost")
+            .await
+            .unwrap();
+
+        let going_back = acceptor.check(world.settings(expired)).await;
+        let between_nodes =
+            TlsAcceptor::load_between_nodes(&world.runtime, world.settings(expired)).await;
+        for verdict in [going_back, between_nodes.map(drop)] {
+            assert_refused(
+                verdict.map_err(|error| error.to_string()),
+                "CN=old expired on",
+            );
+        }
     });
 }
 
