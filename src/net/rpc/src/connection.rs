@@ -346,7 +346,10 @@ impl Running<'_> {
         let frame = match &self.session {
             None => frame,
             Some(session) => match session.check(frame) {
-                Verdict::Request(frame) => frame,
+                Verdict::Request(frame) => {
+                    session.update(&mut self.info);
+                    frame
+                }
                 Verdict::Login(call) => {
                     self.started.push_back(None);
                     self.call = Some(call);

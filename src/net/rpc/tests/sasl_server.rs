@@ -250,11 +250,12 @@ fn a_renewal_keeps_the_principal_and_the_mechanism() {
         other,
         "Cannot change principals during re-authentication from User.ann: User.bob"
     );
-    assert!(
-        refusal("SCRAM-SHA-256", "ann", "ann-secret")
-            .ends_with("re-authentication of mechanism 'PLAIN'")
-    );
     assert!(refusal("PLAIN", "ann", "guessed").contains("Invalid username or password"));
+
+    let changing = test.ann();
+    changing.ask(1, &handshake("SCRAM-SHA-256")).unwrap();
+    assert!(changing.ask(2, &plain("ann", "ann-secret")).is_none() && changing.is_closed());
+    assert_logged(&["login-failed", "SCRAM-SHA-256"]);
     assert_eq!(test.calls(), [""; 0]);
 }
 

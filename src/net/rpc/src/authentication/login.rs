@@ -241,7 +241,8 @@ impl Login {
                 mechanism.name(),
                 previous.mechanism.name()
             );
-            return self.fail(mechanism, ticket, public_failure(text));
+            // As in Kafka, the connection is closed without an answer.
+            return self.fail(mechanism, None, public_failure(text));
         }
 
         server.prepare(message).await;
@@ -255,7 +256,7 @@ impl Login {
                 expires,
             } => {
                 if let Some(previous) = &self.previous
-                    && previous.identity != identity
+                    && previous.identity.principal != identity.principal
                 {
                     let old = &previous.identity.principal;
                     let new = &identity.principal;

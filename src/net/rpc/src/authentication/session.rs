@@ -77,6 +77,15 @@ impl Session {
         self.state.with_now(|state| state.has_failed)
     }
 
+    /// Brings the identity in `info` up to date. A user may change between a password and a
+    /// delegation token, and has the rights of the latest login.
+    pub(crate) fn update(&self, info: &mut Arc<ConnectionInfo>) {
+        let is_token = self.state.with_now(|state| state.current.identity.is_token);
+        if info.identity.is_token != is_token {
+            Arc::make_mut(info).identity.is_token = is_token;
+        }
+    }
+
     /// Whether a frame of `len` bytes can only be refused, so that it must not get memory.
     pub(crate) fn forbids(&self, len: usize) -> bool {
         let now = self.authenticator.runtime.clock.now();
