@@ -1,6 +1,7 @@
 //! Settings of the broker take effect when they are changed, and after a restart.
 
 use std::net::TcpStream;
+use std::time::Duration;
 
 use milena_batch::{BatchBuilder, Compression};
 use milena_host::Host;
@@ -131,10 +132,18 @@ fn connection_limits_apply_at_once_and_after_a_restart() {
         let is_limited = |server: &Server| {
             let open = || TcpStream::connect(&server.address).unwrap();
             let _crowd: Vec<TcpStream> = (0..4).map(|_| open()).collect();
-            connect(&host, port_of(&server.address)).is_none()
+
+            // The connection is closed at the limit of its address, and waits at the others.
+            let runtime = host.runtime();
+            let port = port_of(&server.address);
+            let connected = host.block_on(async {
+                let connecting = RpcClient::connect(&runtime, "127.0.0.1", port, "limits-test");
+                runtime.timeout(Duration::from_secs(1), connecting).await
+            });
+            !matches!(connected, Ok(Ok(_)))
         };
 
-        assert!(!is_limited(&session.server), "{key}");
+        wait_for(key, || (!is_limited(&session.server)).then_some(()));
         run(&session, &format!("cluster alter --set {key}=3"), "");
         wait_for(key, || is_limited(&session.server).then_some(()));
 

@@ -329,6 +329,11 @@ fn knobs(random: &mut Stream, auto_partitions: u16, nodes: u16) -> Args {
         }
     }
 
+    // As in Kafka, the connections of a machine that has lost its power count until they time out.
+    if args.has("max.connections") && !args.has("connections.max.idle.ms") {
+        args = args.with("connections.max.idle.ms", 5_000);
+    }
+
     args
 }
 

@@ -38,7 +38,7 @@ impl ServerControl {
         self.local
     }
 
-    /// Replaces the limits. Connections above a lower limit stay until new ones replace them.
+    /// Replaces the limits. Connections above a lower limit stay open.
     pub fn change_limits(&self, new: ListenerLimits) {
         self.limits.with_now(|limits| *limits = new);
         self.show_limit();

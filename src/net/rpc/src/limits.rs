@@ -32,10 +32,9 @@ pub struct Limits {
     pub descriptors: Option<ConnectionDescriptors>,
     /// Whether brokers connect to this listener, and so may use the spare descriptors.
     pub is_for_brokers: bool,
-    /// If the limit is reached, a new connection replaces one that was idle for at least this time.
-    /// It is zero on controller listeners, so that idle connections never block controllers and
-    /// brokers.
-    pub replace_idle_after: Duration,
+    /// Whether a new connection replaces an idle one if the limit is reached. It does on controller
+    /// listeners, so that idle connections never block controllers and brokers.
+    pub replaces_idle: bool,
     /// The maximum number of requests in flight per connection. More requests stay in the socket.
     pub max_in_flight_per_connection: usize,
     /// A connection without traffic for this time is closed, unless it waits for this node: Kafka's
@@ -61,7 +60,7 @@ impl Default for Limits {
             is_protected: false,
             descriptors: None,
             is_for_brokers: false,
-            replace_idle_after: Duration::from_secs(10),
+            replaces_idle: false,
             max_in_flight_per_connection: 64,
             idle: Duration::from_secs(600),
             upload_stall: Duration::from_secs(30),

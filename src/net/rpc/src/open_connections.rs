@@ -13,9 +13,9 @@ use crate::latch::Latch;
 /// A connection that stops in the middle of a request or a reply counts as active for this long.
 const PARTIAL_GRACE: Duration = Duration::from_secs(10);
 
-/// For this time, a connection of a protected listener may authenticate without being replaced by
-/// one of another listener. Otherwise clients could keep brokers apart.
-const PROTECTED_LOGIN: Duration = Duration::from_secs(1);
+/// For this time, a connection may authenticate without being replaced by a client's. That of a
+/// protected listener always gets it. Otherwise clients could keep brokers apart.
+pub(crate) const LOGIN_GRACE: Duration = Duration::from_secs(1);
 
 /// The open connections of several listeners.
 #[derive(Clone)]
@@ -104,22 +104,20 @@ impl OpenConnections {
     }
 
     /// Ends the oldest connection that is not authenticated, on one listener or (`None`) on any.
-    /// Returns whether there was one.
-    pub(crate) fn end_oldest_login(&self, listener: Option<u16>) -> bool {
+    /// It must be at least `min_age` old. Returns whether there was one.
+    pub(crate) fn end_oldest_login(&self, listener: Option<u16>, min_age: Duration) -> bool {
         let oldest = self.logins.with_now(|logins| {
             let mut candidates = Vec::new();
             for (&number, of_listener) in logins.iter() {
                 let Some((_, first)) = of_listener.first_key_value() else {
                     continue;
                 };
+                let age = self.runtime.clock.now().since(first.since);
                 let may_end = match listener {
                     Some(listener) => listener == number,
-                    None if first.is_protected => {
-                        self.runtime.clock.now().since(first.since) >= PROTECTED_LOGIN
-                    }
-                    None => true,
+                    None => !first.is_protected || age >= LOGIN_GRACE,
                 };
-                if may_end {
+                if may_end && age >= min_age {
                     candidates.push((first.since, number));
                 }
             }
@@ -151,31 +149,22 @@ impl OpenConnections {
         self.open.with(|open| open.remove(&id)).await;
     }
 
-    /// Ends the connection in `scope` that has been idle for the longest time, if that is at least
-    /// `at_least`. Otherwise returns the earliest time at which a connection may qualify.
-    pub(crate) async fn end_idlest(&self, scope: Scope, at_least: Duration) -> Result<(), Instant> {
+    /// Ends the connection in `scope` that has been idle for the longest time, if any is idle.
+    pub(crate) async fn end_idlest(&self, scope: Scope) {
         let now = self.runtime.clock.now();
         let take_idlest = |open: &mut BTreeMap<ConnectionId, OpenConnection>| {
-            let earliest = open
+            let (_, id) = open
                 .iter()
                 .filter(|(id, _)| scope.has(id))
-                .filter_map(|(id, connection)| Some((connection.replaceable_at(at_least)?, *id)))
-                .min();
-
-            // A connection that is active now cannot qualify earlier than this.
-            let for_active = now.after(at_least);
-            match earliest {
-                Some((time, id)) if time <= now => {
-                    Ok(open.remove(&id).expect("the connection was just found"))
-                }
-                Some((time, _)) => Err(time.min(for_active)),
-                None => Err(for_active),
-            }
+                .filter_map(|(id, connection)| Some((connection.replaceable_at()?, *id)))
+                .filter(|(time, _)| *time <= now)
+                .min()?;
+            open.remove(&id)
         };
 
-        let connection = self.open.with(take_idlest).await?;
-        connection.must_end.set();
-        Ok(())
+        if let Some(connection) = self.open.with(take_idlest).await {
+            connection.must_end.set();
+        }
     }
 
     /// Ends all connections in `scope`.
@@ -210,12 +199,12 @@ impl OpenConnection {
 
     /// When the connection will have been idle for long enough to be replaced. `None` if it is not
     /// idle.
-    fn replaceable_at(&self, at_least: Duration) -> Option<Instant> {
+    fn replaceable_at(&self) -> Option<Instant> {
         let idle = self.idle.with_now(|idle| *idle)?;
         let grace = if idle.is_partial {
-            at_least.max(PARTIAL_GRACE)
+            PARTIAL_GRACE
         } else {
-            at_least
+            Duration::ZERO
         };
         Some(idle.since.after(grace))
     }

@@ -11,7 +11,7 @@ use milena_runtime::sync::Notify;
 use milena_runtime::{Runtime, Shared};
 use milena_types::Instant;
 
-use crate::open_connections::{OpenConnections, Scope};
+use crate::open_connections::OpenConnections;
 
 /// After an idle period, connections for this many seconds may come at once. Kafka measures the
 /// rate over a similar period.
@@ -123,7 +123,7 @@ impl ConnectionQuotas {
         })
     }
 
-    /// Replaces the limits. Connections above a lower limit stay until new ones replace them.
+    /// Replaces the limits. Connections above a lower limit stay open.
     pub fn change_limits(&self, new: ConnectionLimits) {
         self.limits.with_now(|limits| *limits = Arc::new(new));
     }
@@ -169,14 +169,6 @@ impl ConnectionQuotas {
     pub(crate) fn is_exceeded(&self) -> bool {
         let max = self.limits().max;
         self.counts.with_now(|counts| counts.all > max)
-    }
-
-    /// Ends the connection that has been idle for the longest time, among those of unprotected
-    /// listeners.
-    pub(crate) async fn end_idlest(&self, at_least: Duration) -> Result<(), Instant> {
-        self.connections
-            .end_idlest(Scope::Unprotected, at_least)
-            .await
     }
 
     /// How long a new connection must be delayed to respect the rate.

@@ -4,11 +4,10 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_probe::{always, sometimes};
+use milena_probe::always;
 use milena_runtime::sync::{OwnedSemaphorePermit, Semaphore};
 use milena_runtime::{Connection, Listener, Runtime, Shared, Task};
 use milena_security::Identity;
-use milena_types::Instant;
 
 use crate::authentication::{Authenticator, Established};
 use crate::connection::{self, End};
@@ -16,7 +15,7 @@ use crate::control::{ListenerLimits, ServerControl};
 use crate::descriptors::{Descriptor, DescriptorGate};
 use crate::latch::Latch;
 use crate::metrics::ListenerMetrics;
-use crate::open_connections::{ConnectionId, OpenConnection, Scope};
+use crate::open_connections::{ConnectionId, LOGIN_GRACE, OpenConnection, Scope};
 use crate::quotas::{Full, Pace, QuotaPermit};
 use crate::{
     ConnectionInfo, ConnectionLimits, ConnectionQuotas, Limits, ListenerSecurity, Mute, Service,
@@ -25,9 +24,8 @@ use crate::{
 /// The pause after a failed accept, for example because there are no file descriptors left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// How long to wait for the replaced connection to end. It is idle, so it ends quickly unless a
-/// request has just arrived.
-const REPLACE_TIMEOUT: Duration = Duration::from_millis(100);
+/// How often a waiting connection looks for a higher limit, and for a connection to replace.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// How many connections above the rate of their address are kept for a while. Further ones are
 /// closed at once.
@@ -50,10 +48,8 @@ pub struct Server {
 /// Starts a server with `service` on `listener`. `name` is the listener's name in logs.
 ///
 /// If the limit of connections is reached, on this listener or on all that share its quotas, a new
-/// connection replaces the one that has been idle for the longest time, if that is at least
-/// [`Limits::replace_idle_after`]. Otherwise the new connection is closed at once, with a
-/// rate-limited log line, so that the client notices the problem. (Kafka leaves it in the backlog
-/// for `max.connections`, and closes it for `max.connections.per.ip`.)
+/// connection waits until another one closes, and later ones wait in the backlog. A connection
+/// above the limit of its address is closed. Kafka does the same.
 pub fn serve(
     runtime: &Runtime,
     name: &str,
@@ -66,7 +62,7 @@ pub fn serve(
 }
 
 /// Like [`serve`], with TLS, SASL or both. At a limit of connections, the oldest one whose client
-/// has not authenticated is replaced first.
+/// has not authenticated within a second is replaced.
 pub fn serve_secured(
     runtime: &Runtime,
     name: &str,
@@ -106,8 +102,6 @@ pub fn serve_secured(
             max_connection_rate: limits.max_connection_rate,
         }),
         pace: Pace::default(),
-        full_until: Instant::default(),
-        node_full_until: Instant::default(),
         limits,
         accepted: 0,
     };
@@ -185,6 +179,10 @@ impl Server {
     }
 }
 
+/// What a connection holds of the limits of its listener and of its node. The slot is released
+/// first, so that it is free when the quota reports the end.
+type Permits = (OwnedSemaphorePermit, QuotaPermit);
+
 struct Acceptor {
     runtime: Runtime,
     name: String,
@@ -204,10 +202,6 @@ struct Acceptor {
     /// The limits in effect; those in `limits` are the first ones.
     changing: Shared<ListenerLimits>,
     pace: Pace,
-    /// No connection of this listener can be replaced before this time.
-    full_until: Instant,
-    /// No connection of any listener can be replaced before this time.
-    node_full_until: Instant,
     accepted: u64,
 }
 
@@ -257,7 +251,19 @@ impl Acceptor {
                 }
             }
 
-            self.admit(connection, descriptor).await;
+            let peer = connection.peer;
+            let place = milena_runtime::select! {
+                () = &mut stopped => None,
+                place = self.wait_for_place(peer.ip()) => Some(place),
+            };
+            match place {
+                None => return self.quotas.connections.clear(own).await,
+                Some(Ok(place)) => self.admit(connection, descriptor, place).await,
+                Some(Err(full)) => {
+                    self.metrics.rejected.inc();
+                    tracing::warn!(listener = self.name, %peer, "connection rejected: {full}");
+                }
+            }
         }
     }
 
@@ -322,139 +328,75 @@ impl Acceptor {
         own.max(all)
     }
 
-    /// Reserves a place for a new connection from `address`.
-    async fn reserve_place(
-        &mut self,
-        address: IpAddr,
-    ) -> Result<(OwnedSemaphorePermit, QuotaPermit), Full> {
-        // An address that has reached its limit must not replace other connections.
-        self.quotas.check_address(address)?;
-        let Some(slot) = self.reserve_slot().await else {
-            return Err(Full::Listener(self.max_connections()));
-        };
+    /// Waits until the listener and the node have room for a connection from `address`. Fails if
+    /// the address has reached its own limit.
+    async fn wait_for_place(&self, address: IpAddr) -> Result<Permits, Full> {
+        let mut last_attempt = None;
+        loop {
+            // Listen before trying, so that a connection that ends in between is not missed.
+            let mut left = std::pin::pin!(self.quotas.left.notified());
+            left.as_mut().enable();
 
-        let is_protected = self.limits.is_protected;
-        let place = match self.quotas.enter(address, is_protected) {
-            Err(Full::Node(max)) => self.replace_connection(address, max).await?,
-            entered => entered?,
-        };
-        if is_protected && self.authenticator.is_none() {
+            let full = match self.take_place(address) {
+                Err(full @ (Full::Listener(_) | Full::Node(_))) => full,
+                decided => return decided,
+            };
+            if last_attempt.is_none() {
+                tracing::warn!(listener = self.name, "new connections wait: {full}");
+            }
+
+            // A connection that was told to end gets time for that, before another one is.
+            let now = self.runtime.clock.now();
+            if last_attempt.is_none_or(|last| now.since(last) >= RETRY_DELAY) {
+                last_attempt = Some(now);
+                self.end_replaceable(full).await;
+            }
+
+            milena_runtime::select! {
+                () = left => {}
+                () = self.runtime.sleep(RETRY_DELAY) => {}
+            }
+        }
+    }
+
+    fn take_place(&self, address: IpAddr) -> Result<Permits, Full> {
+        // An address that has reached its limit must neither wait nor replace other connections.
+        self.quotas.check_address(address)?;
+
+        let max = self.changing.with_now(|limits| limits.max_connections);
+        let open = SLOTS as usize - self.slots.available_permits();
+        if open >= max {
+            return Err(Full::Listener(max));
+        }
+
+        let quota = self.quotas.enter(address, self.limits.is_protected)?;
+        let slot = self.slots.clone().try_acquire_owned();
+        Ok((slot.expect("there are more slots than sockets"), quota))
+    }
+
+    /// Ends one of the connections that count for the limit `full`, if one may be replaced.
+    async fn end_replaceable(&self, full: Full) {
+        let connections = &self.quotas.connections;
+        let listener = matches!(full, Full::Listener(_)).then_some(self.listener);
+
+        if !self.limits.replaces_idle {
+            // Without the grace, each client in the backlog would replace the one before it.
+            connections.end_oldest_login(listener, LOGIN_GRACE);
+        } else if !connections.end_oldest_login(listener, Duration::ZERO) {
+            let scope = listener.map_or(Scope::Unprotected, Scope::Listener);
+            connections.end_idlest(scope).await;
+        }
+    }
+
+    async fn admit(
+        &mut self,
+        connection: Connection,
+        descriptor: Option<Descriptor>,
+        place: Permits,
+    ) {
+        if self.limits.is_protected && self.authenticator.is_none() {
             make_room(&self.quotas).await;
         }
-
-        // The slot is released first, so that it is free when the quota reports the end.
-        Ok((slot, place))
-    }
-
-    /// A free place on this listener, or that of an idle connection, which is ended.
-    async fn reserve_slot(&mut self) -> Option<OwnedSemaphorePermit> {
-        if let Some(slot) = self.free_slot() {
-            return Some(slot);
-        }
-
-        let connections = &self.quotas.connections;
-        if !connections.end_oldest_login(Some(self.listener)) {
-            if self.runtime.clock.now() < self.full_until {
-                return None;
-            }
-
-            let own = Scope::Listener(self.listener);
-            let at_least = self.limits.replace_idle_after;
-            if let Err(until) = connections.end_idlest(own, at_least).await {
-                self.full_until = until;
-                return None;
-            }
-        }
-
-        sometimes!("an idle connection was replaced by a new one");
-        self.log_replacement(Full::Listener(self.max_connections()));
-
-        let mut timeout = self.runtime.sleep(REPLACE_TIMEOUT);
-        loop {
-            // Listen before trying, so that a connection that ends in between is not missed.
-            let mut left = std::pin::pin!(self.quotas.left.notified());
-            left.as_mut().enable();
-            if let Some(slot) = self.free_slot() {
-                return Some(slot);
-            }
-
-            milena_runtime::select! {
-                () = left => {}
-                () = &mut timeout => return None,
-            }
-        }
-    }
-
-    fn max_connections(&self) -> usize {
-        self.changing.with_now(|limits| limits.max_connections)
-    }
-
-    /// A place on this listener, if it is below its limit.
-    fn free_slot(&self) -> Option<OwnedSemaphorePermit> {
-        let open = SLOTS as usize - self.slots.available_permits();
-        if open >= self.max_connections() {
-            return None;
-        }
-        self.slots.clone().try_acquire_owned().ok()
-    }
-
-    /// The place of an idle connection of any unprotected listener, after the node's limit `max` is
-    /// reached.
-    async fn replace_connection(
-        &mut self,
-        address: IpAddr,
-        max: usize,
-    ) -> Result<QuotaPermit, Full> {
-        if !self.quotas.connections.end_oldest_login(None) {
-            if self.runtime.clock.now() < self.node_full_until {
-                return Err(Full::Node(max));
-            }
-            if let Err(until) = self.quotas.end_idlest(self.limits.replace_idle_after).await {
-                self.node_full_until = until;
-                return Err(Full::Node(max));
-            }
-        }
-
-        self.log_replacement(Full::Node(max));
-
-        let mut timeout = self.runtime.sleep(REPLACE_TIMEOUT);
-        loop {
-            // Listen before trying, so that a connection that ends in between is not missed.
-            let mut left = std::pin::pin!(self.quotas.left.notified());
-            left.as_mut().enable();
-
-            match self.quotas.enter(address, false) {
-                Err(Full::Node(_)) => {}
-                entered => return entered,
-            }
-
-            milena_runtime::select! {
-                () = left => {}
-                () = &mut timeout => return Err(Full::Node(max)),
-            }
-        }
-    }
-
-    fn log_replacement(&self, full: Full) {
-        let name = &self.name;
-        tracing::warn!(
-            listener = name,
-            "{full}: an idle or unauthenticated connection is replaced by a new one"
-        );
-    }
-
-    async fn admit(&mut self, connection: Connection, descriptor: Option<Descriptor>) {
-        let place = match self.reserve_place(connection.peer.ip()).await {
-            Ok(place) => place,
-            Err(full) => {
-                self.metrics.rejected.inc();
-
-                let listener = &self.name;
-                let peer = connection.peer;
-                tracing::warn!(listener, %peer, "connection rejected: {full}");
-                return;
-            }
-        };
 
         self.accepted += 1;
         let id = ConnectionId {
@@ -500,9 +442,9 @@ impl Acceptor {
 /// A protected listener may exceed the node's limit. Ends a connection of another listener if it
 /// did.
 async fn make_room(quotas: &ConnectionQuotas) {
-    if quotas.is_exceeded() && !quotas.connections.end_oldest_login(None) {
+    if quotas.is_exceeded() && !quotas.connections.end_oldest_login(None, Duration::ZERO) {
         // If no connection is idle, the limit stays exceeded for a while.
-        let _ = quotas.end_idlest(Duration::ZERO).await;
+        quotas.connections.end_idlest(Scope::Unprotected).await;
     }
 }
 

@@ -31,7 +31,7 @@ impl Service for Silent {
 
 struct Node {
     world: SteppedWorld,
-    _servers: [Server; 2],
+    servers: [Server; 2],
 }
 
 impl Node {
@@ -61,10 +61,13 @@ impl Node {
             )
         };
         let servers = [server(CLIENTS, clients), server(OTHERS, others)];
-        Node {
-            world,
-            _servers: servers,
-        }
+        Node { world, servers }
+    }
+
+    /// The connections that each listener serves. Those that wait are not among them.
+    fn served(&self) -> [usize; 2] {
+        self.world.settle();
+        self.servers.each_ref().map(Server::connections)
     }
 
     /// Opens a connection, which stays open as long as the first half of the pair exists.
@@ -102,27 +105,13 @@ fn listeners_share_the_limit_of_their_node() {
         node.connect(CLIENTS),
         node.connect(OTHERS),
     ];
-    assert!(open.iter().all(is_open));
-    assert!(!is_open(&node.connect(CLIENTS)) && !is_open(&node.connect(OTHERS)));
+    let waiting = node.connect(CLIENTS);
+    node.world.advance(Duration::from_secs(60));
+    assert!(open.iter().all(is_open) && is_open(&waiting));
+    assert_eq!(node.served(), [2, 1]);
+
     open.pop();
-    let another = node.connect(CLIENTS);
-    assert!(is_open(&another) && !is_open(&node.connect(OTHERS)));
-}
-
-#[test]
-fn an_idle_connection_of_another_listener_is_replaced() {
-    let limits = ConnectionLimits {
-        max: 2,
-        ..Default::default()
-    };
-    let node = Node::new(limits, Limits::default(), Limits::default());
-    let oldest = node.connect(OTHERS);
-    node.world.advance(Duration::from_millis(1));
-
-    let newer = node.connect(CLIENTS);
-    node.world.advance(Duration::from_secs(10));
-    let newest = node.connect(CLIENTS);
-    assert!(!is_open(&oldest) && is_open(&newer) && is_open(&newest));
+    assert_eq!(node.served(), [3, 0]);
 }
 
 #[test]
@@ -148,9 +137,10 @@ fn a_protected_listener_ignores_the_limit_of_the_node() {
         !clients.iter().any(is_open),
         "idle clients are disconnected when brokers connect"
     );
-    assert!(!is_open(&node.connect(CLIENTS)));
-    assert!(
-        !is_open(&node.connect(OTHERS)),
+    let _waiting = [node.connect(CLIENTS), node.connect(OTHERS)];
+    assert_eq!(
+        node.served(),
+        [0, 3],
         "a protected listener still has its own limit"
     );
     assert!(brokers.iter().all(is_open));
@@ -168,7 +158,9 @@ fn a_listener_has_its_own_limit() {
         node.connect(OTHERS),
         node.connect(OTHERS),
     ];
-    assert!(!is_open(&node.connect(CLIENTS)) && open.iter().all(is_open));
+    let waiting = node.connect(CLIENTS);
+    assert!(is_open(&waiting) && open.iter().all(is_open));
+    assert_eq!(node.served(), [1, 2]);
 }
 
 #[test]
@@ -204,7 +196,7 @@ fn the_limit_per_address_covers_all_listeners() {
 fn new_connections_above_the_rate_are_delayed() {
     let limits = ConnectionLimits {
         rate: Some(1),
-        max: 12,
+        max_per_address: 12,
         ..Default::default()
     };
     let others = Limits {

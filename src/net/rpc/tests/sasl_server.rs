@@ -354,16 +354,20 @@ fn the_oldest_unauthenticated_connection_makes_room_first() {
     let oldest = test.raw();
     let younger = test.raw();
     oldest.ask(3, &ApiVersionsRequest::default()).unwrap();
+    test.world.advance(Duration::from_secs(1));
     let second = test.ann();
     assert!(oldest.is_closed() && !younger.is_closed() && idle.is_served());
 
     let third = test.ann();
+    let silent = test.raw();
+    test.world.advance(Duration::from_secs(2));
     assert!(
-        younger.is_closed() && test.raw().is_closed(),
+        younger.is_closed() && idle.is_served() && third.is_served(),
         "clients that work keep their places"
     );
     drop(third);
-    let silent = test.raw();
+    test.world.settle();
+    test.world.advance(Duration::from_secs(1));
     assert!(test.ann().is_served() && silent.is_closed() && second.is_served());
 }
 
@@ -396,8 +400,11 @@ fn unauthenticated_connections_keep_neither_clients_nor_brokers_out_of_a_node() 
 
     let client = clients.ann();
     let silent = clients.raw();
-    let other = clients.ann();
+    let other = clients.raw();
+    assert!(!silent.is_closed(), "a client has a second to log in");
+    world.advance(Duration::from_secs(2));
     assert!(silent.is_closed());
+    assert_eq!(other.log_in("ann", "ann-secret").unwrap().error_code, 0);
 
     let anonymous = brokers.raw();
     assert!(
@@ -405,13 +412,11 @@ fn unauthenticated_connections_keep_neither_clients_nor_brokers_out_of_a_node() 
         "only a broker that has logged in replaces a client"
     );
     drop(other);
-    assert!(
-        clients.raw().is_closed() && !anonymous.is_closed(),
-        "a broker has a second to log in"
-    );
-    world.advance(Duration::from_secs(1));
+    let other = clients.raw();
+    assert!(!anonymous.is_closed(), "a broker has a second to log in");
+    world.advance(Duration::from_secs(2));
 
-    let other = clients.ann();
+    assert_eq!(other.log_in("ann", "ann-secret").unwrap().error_code, 0);
     assert!(anonymous.is_closed());
     let broker = brokers.ann();
     assert!(broker.is_served() && client.is_closed() != other.is_closed());

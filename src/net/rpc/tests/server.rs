@@ -679,67 +679,30 @@ fn file_ranges_are_sent_at_their_position() {
 }
 
 #[test]
-fn one_connection_more_than_allowed_is_closed_at_once() {
+fn a_connection_above_the_limit_waits_and_replaces_no_quiet_one() {
     let test = Test::new(Limits {
         max_connections: 2,
         ..Limits::default()
     });
-    let (a, _) = test.connect();
+    let (a, first) = test.connect();
     let (_b, second) = test.connect();
     let (_c, third) = test.connect();
-    assert!(test.is_closed(&third) && !test.is_closed(&second));
+    test.push(&third, &api_versions(1));
+
+    test.world.advance(Duration::from_secs(60));
+    assert!(test.replies(&third).is_empty());
+    assert!(!test.is_closed(&first) && !test.is_closed(&second));
+
     drop(a);
-
-    let (_d, fourth) = test.connect();
-    test.push(&fourth, &api_versions(1));
-    assert_eq!(test.replies(&fourth), [1]);
-}
-
-#[test]
-fn an_idle_connection_is_replaced_when_the_limit_is_reached() {
-    let test = Test::new(Limits {
-        max_connections: 4,
-        ..Limits::default()
-    });
-    let first = test.connect();
-    let later = test.connect();
-    let (_c, waiting) = test.connect();
-    let (_b, busy) = test.connect();
-    test.push(&waiting, &produce(1000, -1, 10));
-
-    let goes_on = |correlation| {
-        test.world.advance(Duration::from_secs(4));
-        test.push(&busy, &api_versions(correlation));
-        assert_eq!(test.replies(&busy), [correlation]);
-    };
-    goes_on(1);
-    test.push(&later.1, &api_versions(1));
-    goes_on(2);
-    assert!(
-        test.is_closed(&test.connect().1),
-        "no connection was idle for ten seconds"
-    );
-    goes_on(3);
-    assert!(!test.is_closed(&first.1), "there is no new connection");
-
-    let (_d, another) = test.connect();
-    assert!(test.is_closed(&first.1) && !test.is_closed(&another));
-    assert!(
-        test.is_closed(&test.connect().1),
-        "the other connections were idle for less time, or wait for a reply"
-    );
-    assert!(
-        [&later.1, &waiting, &busy]
-            .iter()
-            .all(|side| !test.is_closed(side))
-    );
+    test.world.settle();
+    assert_eq!(test.replies(&third), [1]);
 }
 
 #[test]
 fn idle_connections_never_block_nodes_on_a_controller_listener() {
     let test = Test::new(Limits {
         max_connections: 3,
-        replace_idle_after: Duration::ZERO,
+        replaces_idle: true,
         ..Limits::default()
     });
     let (_a, node) = test.connect();
@@ -766,7 +729,7 @@ fn idle_connections_never_block_nodes_on_a_controller_listener() {
 fn a_request_sent_while_its_connection_is_replaced_is_answered() {
     let test = Test::new(Limits {
         max_connections: 1,
-        replace_idle_after: Duration::ZERO,
+        replaces_idle: true,
         ..Limits::default()
     });
     let (_a, side) = test.connect();

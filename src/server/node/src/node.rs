@@ -431,7 +431,7 @@ fn serve_controllers(
     };
     let quotas = ConnectionQuotas::new(runtime, shared);
     let limits = Limits {
-        replace_idle_after: Duration::ZERO,
+        replaces_idle: true,
         ..limits(config, Lane::Control, quotas)
     };
 
