@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use milena_broker::Broker;
 use milena_client::{Acks, Client, ClientConfig, HostPort, Producer, ProducerConfig};
-use milena_config::{ServerConfig, parse_properties};
+use milena_config::{ConfigError, Origin, ServerConfig, Setting, Settings, parse_properties};
 use milena_types::{LeaderEpoch, NodeId, PartitionIndex, TopicName, TopicPartition};
 use milena_world::{DiskControl, Node, World, digest};
 
@@ -260,6 +260,21 @@ impl ScenarioCluster {
     ) -> Result<(), Failed> {
         let settings = parse_properties(&properties, "the scenario")
             .map_err(|error| Failed(error.to_string()))?;
+
+        // Nobody sees a node's warnings here, so keys are checked as strictly as after `--set`.
+        let typed = settings.iter().cloned().map(|setting| Setting {
+            origin: Origin::CommandLine,
+            ..setting
+        });
+        if let Err(ConfigError::UnknownKey {
+            key, suggestion, ..
+        }) = Settings::from(typed)
+        {
+            return Err(Failed(format!(
+                "unknown key `{key}`; did you mean `{suggestion}`?"
+            )));
+        }
+
         let (config, _) = ServerConfig::new(settings).map_err(|error| Failed(error.to_string()))?;
 
         member.start_with(config, cluster_id);
