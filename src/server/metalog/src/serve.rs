@@ -26,12 +26,12 @@ pub fn supports(key: ApiKey) -> Option<RangeInclusive<i16>> {
         ApiKey::Vote
         | ApiKey::BeginQuorumEpoch
         | ApiKey::EndQuorumEpoch
+        | ApiKey::Fetch
         | ApiKey::FetchSnapshot
         | ApiKey::DescribeQuorum
         | ApiKey::AddRaftVoter
         | ApiKey::RemoveRaftVoter
         | ApiKey::UpdateRaftVoter => Some(key.versions()),
-        ApiKey::Fetch => Some(fetch::OLDEST..=*key.versions().end()),
         _ => None,
     }
 }

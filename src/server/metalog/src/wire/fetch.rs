@@ -117,7 +117,8 @@ pub fn request_from_wire(
         }
     }
 
-    if request.max_wait_ms < 0 {
+    // Older versions lack the last fetched epoch, without which a diverging log goes unnoticed.
+    if version < OLDEST || request.max_wait_ms < 0 {
         return Err(ErrorCode::InvalidRequest);
     }
 
