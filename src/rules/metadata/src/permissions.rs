@@ -27,6 +27,7 @@ pub fn cluster_operation(key: ApiKey) -> Option<Operation> {
         | ApiKey::IncrementalAlterConfigs
         | ApiKey::CreateDelegationToken
         | ApiKey::RenewDelegationToken
+        | ApiKey::DescribeDelegationToken
         | ApiKey::ExpireDelegationToken => return None,
         ApiKey::DescribeQuorum
         | ApiKey::DescribeAcls

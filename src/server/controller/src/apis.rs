@@ -15,6 +15,7 @@ pub(crate) fn versions(key: ApiKey) -> Option<RangeInclusive<i16>> {
                 | ApiKey::DescribeConfigs
                 | ApiKey::Envelope
                 | ApiKey::DescribeAcls
+                | ApiKey::DescribeDelegationToken
                 | ApiKey::DescribeUserScramCredentials
                 | ApiKey::SaslHandshake
                 | ApiKey::SaslAuthenticate

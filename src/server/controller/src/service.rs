@@ -264,6 +264,12 @@ impl ControllerService {
                     );
                     Outcome::Reply(reply.await)
                 }
+                // Kafka's controllers also list this API, and fail every request.
+                ApiKey::DescribeDelegationToken => {
+                    let message = "Only brokers describe delegation tokens.";
+                    let error = ApiError::new(ErrorCode::DelegationTokenRequestNotAllowed, message);
+                    Outcome::Reply(refusal(&request, &error))
+                }
                 ApiKey::IncrementalAlterConfigs if client.is_none() => match request.decode() {
                     Ok(body) => self.alter_configs(&request, &access, body).await,
                     Err(error) => Outcome::Reply(handler::undecodable(error)),

@@ -6,6 +6,7 @@ use milena_wire::messages::add_raft_voter_response::AddRaftVoterResponse;
 use milena_wire::messages::begin_quorum_epoch_response::BeginQuorumEpochResponse;
 use milena_wire::messages::describe_acls_response::DescribeAclsResponse;
 use milena_wire::messages::describe_cluster_response::DescribeClusterResponse;
+use milena_wire::messages::describe_delegation_token_response::DescribeDelegationTokenResponse;
 use milena_wire::messages::describe_quorum_response::DescribeQuorumResponse;
 use milena_wire::messages::describe_user_scram_credentials_response as scram_response;
 use milena_wire::messages::end_quorum_epoch_response::EndQuorumEpochResponse;
@@ -38,6 +39,7 @@ pub(crate) fn refusal(request: &Request, error: &ApiError) -> Reply {
         ApiKey::Fetch => reply!(FetchResponse { error_code }),
         ApiKey::FetchSnapshot => reply!(FetchSnapshotResponse { error_code }),
         ApiKey::UpdateRaftVoter => reply!(UpdateRaftVoterResponse { error_code }),
+        ApiKey::DescribeDelegationToken => reply!(DescribeDelegationTokenResponse { error_code }),
         ApiKey::Envelope => reply!(EnvelopeResponse { error_code }),
         ApiKey::DescribeQuorum => reply!(DescribeQuorumResponse {
             error_code,
