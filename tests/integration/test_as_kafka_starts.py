@@ -1,0 +1,161 @@
+"""Files and directories with which Apache Kafka and Milena could differ at the start."""
+
+import shutil
+import subprocess
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from harness.cluster import CLUSTER_ID
+from harness.lab import Command, Process
+from harness.servers import Servers
+from harness.waiting import PATIENCE_SECONDS
+from twin.link import Link, errors, request
+from twin.schema import Message
+
+PLAIN_FILES = [".gitkeep", ".DS_Store", "starts.txt"]
+ENV_PROVIDER = "config.providers=env\nconfig.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider"
+MIB = 1 << 20
+
+
+@pytest.fixture
+def node(server: str) -> Iterator[Servers]:
+    """Formatted, and not started."""
+    servers = Servers(server)
+    with servers.lab:
+        yield servers
+
+
+def configure(node: Servers, lines: str) -> None:
+    with Path(node.file(1)).open("a") as file:
+        file.write(f"{lines}\n")
+
+
+def emptied(node: Servers) -> Path:
+    data = Path(node.directory, "1")
+    shutil.rmtree(data)
+    data.mkdir()
+    return data
+
+
+def started(node: Servers) -> Message:
+    """The node's first answer to Metadata."""
+    node.start(1)
+    node.wait(1)
+    with closing(Link(node.ports[1])) as link:
+        return link.exchange(request("Metadata", 12, Topics=[]))
+
+
+def refusal(node: Servers) -> str:
+    ended = subprocess.run(node.command(1), env=node.env, capture_output=True, text=True, timeout=PATIENCE_SECONDS, check=False)
+    assert ended.returncode != 0
+    return ended.stdout + ended.stderr
+
+
+def test_a_node_starts_beside_plain_files_and_with_a_harmless_misspelling(node: Servers) -> None:
+    data = emptied(node)
+    for name in PLAIN_FILES:
+        (data / name).write_text("mine")
+    configure(node, "num.network.thread=3")
+
+    node.format(1)
+
+    assert started(node)["ClusterId"] == CLUSTER_ID
+    assert [(data / name).read_text() for name in PLAIN_FILES] == ["mine"] * len(PLAIN_FILES)
+    assert node.kafkas or "did you mean `num.network.threads`?" in node.log()
+
+
+def test_a_provider_that_no_value_needs_gets_a_warning(node: Servers) -> None:
+    if node.kafkas:
+        pytest.skip("Kafka needs the provider's jar")
+    configure(node, "config.providers=vault\nconfig.providers.vault.class=com.example.Vault")
+
+    started(node)
+
+    assert "config.providers.vault.class is not loaded" in node.log()
+
+
+@pytest.mark.parametrize(
+    ("lines", "reason"),
+    [
+        ("log.retention.hour=9000", "did you mean `log.retention.hours`?"),
+        ("min.insync.replica=2", "did you mean `min.insync.replicas`?"),
+        ("authoriser.class.name=any", "did you mean `authorizer.class.name`?"),
+        ("ssl.client.auth=required", "no listener uses TLS"),
+        ("listener.name.plaintext.ssl.client.auth=required", "would have no effect"),
+        (f"{ENV_PROVIDER}\ndelegation.token.secret.key=${{env:NO_SUCH_SECRET}}", "NO_SUCH_SECRET is not set"),
+        ("default.replication.factor=0", "between 1 and 32767"),
+        ("broker.heartbeat.interval.ms=2000\nbroker.session.timeout.ms=2000", "larger than broker.heartbeat.interval.ms"),
+    ],
+)
+def test_a_setting_that_would_fail_later_on_kafka_is_named_at_the_start(node: Servers, lines: str, reason: str) -> None:
+    configure(node, lines)
+
+    if node.kafkas:
+        assert started(node)["ClusterId"] == CLUSTER_ID
+    else:
+        assert reason in refusal(node)
+
+
+@pytest.mark.parametrize("left", ["orders-0/00000000000000000000.log", ".kafka_cleanshutdown"])
+def test_data_without_meta_properties_stops_the_start(node: Servers, left: str) -> None:
+    file = emptied(node) / left
+    file.parent.mkdir(exist_ok=True)
+    file.write_text("kept")
+
+    assert "meta.properties" in refusal(node)
+    assert file.read_text() == "kept"
+
+
+def test_a_single_node_without_its_volume_does_not_pass_for_the_old_cluster(node: Servers) -> None:
+    data = emptied(node)
+    (data / ".gitkeep").touch()
+
+    if node.kafkas:
+        assert "meta.properties" in refusal(node)
+    else:
+        assert started(node)["ClusterId"] != CLUSTER_ID
+
+
+def test_a_wildcard_without_an_advertised_address_is_named(node: Servers) -> None:
+    # Formatting reads the same file, and opens no port to other machines.
+    emptied(node)
+    configure(node, f"listeners=PLAINTEXT://0.0.0.0:{node.ports[1]},CONTROLLER://{node.bootstrap('CONTROLLER')}")
+
+    if node.kafkas:
+        assert "advertised.listeners" in refusal(node)
+    else:
+        command = [node.binary, "format", f"--cluster-id={CLUSTER_ID}", "--config", node.file(1)]
+        formatted = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_SECONDS, check=True)
+        assert "set advertised.listeners" in formatted.stderr
+
+
+def with_memory_limit(command: Command) -> Command:
+    """The program reads a limit of 256 MiB, from files that only it sees."""
+    script = (
+        "(mount -t tmpfs none /sys/fs/cgroup && cd /sys/fs/cgroup && mkdir memory"
+        f' && echo {256 * MIB} | tee memory.max >memory/memory.limit_in_bytes) && exec "$@"'
+    )
+    return ["unshare", "--map-root-user", "--mount", "sh", "-c", script, "sh", *command]
+
+
+@pytest.mark.parametrize("is_size_set", [False, True])
+def test_a_small_container_takes_a_huge_request_if_its_size_is_set(node: Servers, is_size_set: bool) -> None:
+    if not shutil.which("unshare") or subprocess.run(with_memory_limit(["true"]), check=False).returncode:
+        pytest.skip("this user cannot create a mount namespace")
+    if is_size_set:
+        configure(node, f"socket.request.max.bytes={100 * MIB}")
+    command = node.command(1) if node.kafkas else with_memory_limit(node.command(1))
+    node.processes[1] = Process(node.lab, "1", command, env={**node.env, "TOOL_HEAP": "256m"})
+    node.wait(1)
+
+    topic = {"Name": "missing", "PartitionData": [{"Index": 0, "Records": bytes(65 * MIB)}]}
+    produce = request("Produce", 9, Acks=1, TimeoutMs=1000, TopicData=[topic])
+    with closing(Link(node.ports[1])) as link:
+        if is_size_set or node.kafkas:
+            assert errors(link.exchange(produce))
+        else:
+            with pytest.raises(ConnectionError):
+                link.exchange(produce)
+            assert "lowers socket.request.max.bytes" in node.log()
