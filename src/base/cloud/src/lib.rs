@@ -6,9 +6,12 @@
 mod aws;
 mod blocking;
 mod body;
+mod conflicts;
 mod connect;
 mod directory;
 mod errors;
+mod multipart;
+mod options;
 mod store;
 mod write_limit;
 

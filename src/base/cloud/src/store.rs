@@ -1,8 +1,7 @@
 //! The seam's store on a client of `object_store`.
 //!
 //! It learns from a refusal what its bucket demands of a write, so that tiered storage, backups and
-//! sinks need no option for that. An upload in parts fails once before it has checksums, and is never
-//! conditional.
+//! sinks need no option for that. An upload in parts fails once before it has checksums.
 
 use std::io;
 use std::ops::Range;
@@ -16,14 +15,16 @@ use milena_runtime::{
     BoxFuture, ObjectBody, ObjectInfo, ObjectStore, StoreErrorKind, StoreLocation, StoreResult,
     Upload,
 };
+use object_store::multipart::{MultipartStore, PartId};
 use object_store::path::Path;
-use object_store::{GetOptions, MultipartUpload, ObjectStoreExt, PutMode};
+use object_store::{GetOptions, MultipartId, MultipartUpload, ObjectStoreExt, PutMode};
 
 use crate::blocking;
 use crate::body::body_of;
-use crate::connect::{Clients, connect};
+use crate::connect::{Client, Clients, connect};
 use crate::directory;
 use crate::errors::{ErrorContext, demands_checksum};
+use crate::multipart::Multipart;
 
 #[derive(Clone)]
 pub(super) struct Store {
@@ -51,7 +52,7 @@ impl Store {
     }
 
     /// The client for the next write. A directory exists afterwards.
-    async fn writer(&self) -> StoreResult<&Arc<dyn object_store::ObjectStore>> {
+    async fn writer(&self) -> StoreResult<&Client> {
         if let Some(root) = self.clients.root.clone() {
             self.on_files("creating the directory", move || directory::create(&root))
                 .await?;
@@ -62,6 +63,22 @@ impl Store {
         }
     }
 
+    /// Makes an `attempt` with or without `If-None-Match`, whichever worked last, and then the other.
+    async fn with_demanded_condition<F>(&self, attempt: impl Fn(bool) -> F) -> StoreResult<()>
+    where
+        F: Future<Output = StoreResult<()>>,
+    {
+        let is_conditional = self.demands.condition.load(Relaxed);
+        let refusal = match attempt(is_conditional).await {
+            Err(error) if is_conditional || error.message.contains("AccessDenied") => error,
+            other => return other,
+        };
+
+        attempt(!is_conditional).await.map_err(|_| refusal)?;
+        self.demands.condition.store(!is_conditional, Relaxed);
+        Ok(())
+    }
+
     async fn put_as(&self, path: &Path, content: &Bytes, is_conditional: bool) -> StoreResult<()> {
         let attempt = || async {
             let mode = if is_conditional {
@@ -70,7 +87,9 @@ impl Store {
                 PutMode::Overwrite
             };
             let writer = self.writer().await?;
-            let call = writer.put_opts(path, content.clone().into(), mode.into());
+            let call = writer
+                .objects
+                .put_opts(path, content.clone().into(), mode.into());
             self.write(content.len(), call).await.map(drop)
         };
         match attempt().await {
@@ -151,24 +170,29 @@ impl ObjectStore for Store {
     fn put<'a>(&'a self, key: &'a str, content: Bytes) -> BoxFuture<'a, StoreResult<()>> {
         Box::pin(async move {
             let path = self.object(key)?;
-            let is_conditional = self.demands.condition.load(Relaxed);
-            let refusal = match self.put_as(&path, &content, is_conditional).await {
-                Err(error) if is_conditional || error.message.contains("AccessDenied") => error,
-                other => return other,
-            };
-
-            match self.put_as(&path, &content, !is_conditional).await {
-                Ok(()) => self.demands.condition.store(!is_conditional, Relaxed),
-                Err(_) => return Err(refusal),
-            }
-            Ok(())
+            let attempt = |is_conditional: bool| self.put_as(&path, &content, is_conditional);
+            self.with_demanded_condition(attempt).await
         })
     }
 
     fn upload<'a>(&'a self, key: &'a str) -> BoxFuture<'a, StoreResult<Box<dyn Upload>>> {
         Box::pin(async move {
             let path = self.object(key)?;
-            let call = self.writer().await?.put_multipart(&path);
+            let writer = self.writer().await?;
+            if let Some(clients) = &writer.multipart {
+                let id = self.write(0, clients.plain.create_multipart(&path)).await?;
+                let parts = S3Parts {
+                    clients: Arc::clone(clients),
+                    path,
+                    id,
+                    begun: 0,
+                    written: Vec::new(),
+                    store: self.clone(),
+                };
+                return Ok(Box::new(parts) as Box<dyn Upload>);
+            }
+
+            let call = writer.objects.put_multipart(&path);
             let parts = Parts {
                 upload: self.write(0, Box::pin(call)).await?,
                 store: self.clone(),
@@ -299,5 +323,70 @@ impl Upload for Parts {
 
     fn abort(mut self: Box<Self>) -> BoxFuture<'static, StoreResult<()>> {
         Box::pin(async move { self.store.write(0, self.upload.abort()).await })
+    }
+}
+
+/// Like [`Parts`], for a bucket of S3, which may demand a condition of the last request.
+struct S3Parts {
+    clients: Arc<Multipart>,
+    path: Path,
+    id: MultipartId,
+    /// The number of parts that were sent, including those that failed.
+    begun: usize,
+    written: Vec<PartId>,
+    store: Store,
+}
+
+impl S3Parts {
+    async fn complete(&self, is_conditional: bool) -> StoreResult<()> {
+        let client = if is_conditional {
+            self.clients
+                .conditional()
+                .map_err(|error| self.store.errors.of_bucket(&error))?
+        } else {
+            &self.clients.plain
+        };
+        let call = client.complete_multipart(&self.path, &self.id, self.written.clone());
+        self.store.write(0, call).await.map(drop)
+    }
+}
+
+impl Upload for S3Parts {
+    fn write(&mut self, part: Bytes) -> BoxFuture<'_, StoreResult<()>> {
+        Box::pin(async move {
+            let bytes = part.len();
+            let client = &self.clients.plain;
+            let call = client.put_part(&self.path, &self.id, self.begun, part.into());
+            self.begun += 1;
+            let id = self.store.write(bytes, call).await?;
+            self.written.push(id);
+            Ok(())
+        })
+    }
+
+    fn finish(self: Box<Self>) -> BoxFuture<'static, StoreResult<()>> {
+        Box::pin(async move {
+            let completed = if self.written.len() == self.begun {
+                let attempt = |is_conditional: bool| self.complete(is_conditional);
+                self.store.with_demanded_condition(attempt).await
+            } else {
+                Err(self
+                    .store
+                    .errors
+                    .error(StoreErrorKind::Unavailable, "a part was not written"))
+            };
+
+            if completed.is_err() {
+                let _ = self.abort().await;
+            }
+            completed
+        })
+    }
+
+    fn abort(self: Box<Self>) -> BoxFuture<'static, StoreResult<()>> {
+        Box::pin(async move {
+            let call = self.clients.plain.abort_multipart(&self.path, &self.id);
+            self.store.write(0, call).await
+        })
     }
 }

@@ -1,9 +1,10 @@
 //! Object stores: a real directory, and the three clouds against a mock on loopback. Every store
 //! gets explicit keys, since `object_store` would otherwise ask the cloud's metadata address.
 
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::sync::Arc;
+use std::sync::mpsc::Receiver;
 
 use bytes::Bytes;
 use milena_host::{Host, HostOptions};
@@ -262,4 +263,131 @@ fn a_write_has_the_checksum_and_the_condition_that_its_bucket_demands() {
         s3.put("second", Bytes::new()).await.unwrap();
     });
     assert_eq!(Vec::from_iter(statuses.try_iter()), [403, 400, 200, 200]);
+}
+
+/// Starts a server that answers by the head of a request. Returns its endpoint, and those heads.
+fn recorder(answer: fn(&str) -> (u16, String)) -> (String, Receiver<String>) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let endpoint = format!("http://{}", listener.local_addr().unwrap());
+    let (sender, heads) = std::sync::mpsc::channel();
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let mut reader = BufReader::new(&stream);
+            let mut head = String::new();
+            while reader.read_line(&mut head).unwrap() > "\r\n".len() {}
+            let length = head
+                .lines()
+                .find_map(|line| line.strip_prefix("content-length: "));
+            let length: usize = length.unwrap_or("0").parse().unwrap();
+            reader.read_exact(&mut vec![0; length]).unwrap();
+
+            let (status, body) = answer(&head);
+            sender.send(head).unwrap();
+            let _ = write!(
+                stream,
+                "HTTP/1.1 {status} X\r\nConnection: close\r\nETag: \"1\"\r\n\r\n{body}"
+            );
+        }
+    });
+    (endpoint, heads)
+}
+
+/// A bucket of S3 with dummy keys, all of whose addresses are `endpoint`, and `more` options.
+fn s3_with(host: &Host, endpoint: &str, more: &str) -> StoreResult<Arc<dyn ObjectStore>> {
+    let more = more.replace("ENDPOINT", endpoint);
+    let mut options = vec![
+        ("aws_endpoint", endpoint),
+        ("aws_endpoint_url_sts", endpoint),
+        ("aws_metadata_endpoint", endpoint),
+        ("aws_access_key_id", "milena"),
+        ("aws_secret_access_key", SECRET),
+    ];
+    options.extend(more.split(' ').filter_map(|pair| pair.split_once('=')));
+    open(host, "s3://bucket/prefix", &options)
+}
+
+#[test]
+fn an_option_of_s3_shows_in_the_request_or_is_refused_by_name() {
+    let host = host();
+    let (endpoint, heads) = recorder(|_| (200, String::new()));
+
+    for (options, expected) in [
+        ("bucket=bucket", "PUT /bucket/prefix/key "),
+        ("region=north", "/north/s3/aws4_request"),
+        ("token=dummy", "x-amz-security-token: dummy"),
+        ("unsigned_payload=true", "UNSIGNED-PAYLOAD"),
+        ("checksum_algorithm=sha256", "x-amz-checksum-sha256: "),
+        ("request_payer=true", "x-amz-request-payer: requester"),
+        ("server_side_encryption=AES256", "encryption: AES256"),
+        (
+            "server_side_encryption=aws:kms sse_kms_key_id=dummy",
+            "kms-key-id: dummy",
+        ),
+        (
+            "server_side_encryption=aws:kms sse_bucket_key_enabled=true",
+            "bucket-key-enabled: true",
+        ),
+        (
+            "server_side_encryption=sse-c sse_customer_key_base64=QUFB",
+            "customer-key: QUFB",
+        ),
+        (
+            "virtual_hosted_style_request=true aws_endpoint=ENDPOINT/bucket",
+            "PUT /bucket/prefix/key ",
+        ),
+        ("default_content_type=a/b", "content-type: a/b"),
+        ("user_agent=tester", "user-agent: tester"),
+        ("proxy_url=ENDPOINT", "PUT http://127.0.0.1:"),
+    ] {
+        let store = s3_with(&host, &endpoint, options).unwrap();
+        host.block_on(store.put("key", Bytes::from("a"))).unwrap();
+        let head = heads.try_recv().unwrap();
+        assert!(head.contains(expected), "{options}: {head}");
+    }
+
+    for options in [
+        "aws_bucket=other",
+        "aws_endpoint_url_s3=ENDPOINT/other",
+        "aws_virtual_hosted_style_request=true",
+        "aws_use_dualstack_endpoint=true",
+        "aws_sse_kms_key_id=dummy",
+        "aws_sse_kms_key_id=dummy server_side_encryption=AES256",
+        "aws_sse_bucket_key_enabled=true",
+        "aws_sse_customer_key_base64=QUFB",
+        "aws_sse_customer_key_base64=QUFB server_side_encryption=aws:kms",
+        "allow_http=false",
+        "proxy_ca_certificate=dummy",
+        "proxy_excludes=dummy",
+    ] {
+        let error = s3_with(&host, &endpoint, options).err().expect(options);
+        let (name, _) = options.split_once('=').unwrap();
+        assert_eq!(error.kind, StoreErrorKind::Invalid, "{error}");
+        assert!(error.message.contains(&format!("`{name}`")), "{error}");
+    }
+}
+
+#[test]
+fn an_upload_in_parts_ends_with_the_condition_that_its_bucket_demands() {
+    let (endpoint, heads) = recorder(|head| {
+        let completes = head.starts_with("POST /bucket/prefix/key?uploadId=7");
+        if completes && !head.contains("if-none-match: *") {
+            return (403, xml("AccessDenied", "Access Denied"));
+        }
+        (
+            200,
+            "<R><UploadId>7</UploadId><ETag>1</ETag></R>".to_owned(),
+        )
+    });
+    let host = host();
+    let store = s3_with(&host, &endpoint, "").unwrap();
+
+    for expected in [vec![false, false, false, true], vec![false, false, true]] {
+        host.block_on(async {
+            let mut upload = store.upload("key").await.unwrap();
+            upload.write(Bytes::from("a")).await.unwrap();
+            upload.finish().await.unwrap();
+        });
+        let conditions = heads.try_iter().map(|head| head.contains("if-none-match"));
+        assert_eq!(Vec::from_iter(conditions), expected);
+    }
 }
