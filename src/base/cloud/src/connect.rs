@@ -15,11 +15,11 @@ use object_store::{
     BackoffConfig, ClientOptions, HeaderMap, HeaderValue, ObjectStore, RetryConfig,
 };
 
-use crate::conflicts;
 use crate::errors::ErrorContext;
 use crate::multipart::Multipart;
-use crate::options::{AZURE, Environment, GOOGLE, Options, S3};
+use crate::options::{AZURE, Environment, GOOGLE, Options, S3, endpoints_in_china};
 use crate::write_limit::WriteLimit;
+use crate::{conflicts, logins};
 
 /// A request fails if the store stays silent for this long.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
@@ -62,7 +62,7 @@ type Build = fn(&str, &Path, &Options) -> object_store::Result<Client>;
 /// The clients for `location`.
 pub(super) fn connect(location: &StoreLocation) -> StoreResult<(Clients, ErrorContext)> {
     let mut context = ErrorContext {
-        url: location.url.clone(),
+        subject: location.url.clone(),
         secrets: Vec::new(),
     };
 
@@ -94,6 +94,7 @@ pub(super) fn connect(location: &StoreLocation) -> StoreResult<(Clients, ErrorCo
         .check_requests_can_be_built(&settings.all)
         .map_err(invalid)?;
     conflicts::check(&settings, &environment, bucket, prefix.as_ref()).map_err(invalid)?;
+    logins::check(cloud.logins, &settings, &environment).map_err(invalid)?;
     context.secrets = cloud.secrets(&settings.all);
 
     install_cryptography();
@@ -144,8 +145,10 @@ fn open_directory(directory: &str, options: &Options) -> Result<Clients, String>
     })
 }
 
+/// An empty variable counts as unset, since Compose makes one of each `${NAME}` that has no value.
 pub(super) fn environment() -> Environment {
     std::env::vars_os()
+        .filter(|(_, value)| !value.is_empty())
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
         .collect()
 }
@@ -188,7 +191,7 @@ fn clients(
 }
 
 /// A few quick attempts. Callers have their own, slower retries, and want to report a failure.
-pub(super) fn retries() -> RetryConfig {
+fn retries() -> RetryConfig {
     RetryConfig {
         backoff: BackoffConfig {
             init_backoff: Duration::from_millis(100),
@@ -225,7 +228,8 @@ pub(super) fn s3_builder(
         .with_client_options(http)
         .with_unsigned_payload(!options.contains_key("allow_http"))
         .with_config(AmazonS3ConfigKey::DisableBulkDelete, "true");
-    for (name, value) in options {
+    let endpoints = endpoints_in_china(bucket, options);
+    for (name, value) in options.iter().chain(&endpoints) {
         builder = builder.with_config(name.parse()?, value);
     }
 

@@ -10,8 +10,8 @@ const MESSAGE_CHARS_MAX: usize = 400;
 
 /// What the errors of one store must say, and what they must not.
 pub(super) struct ErrorContext {
-    /// The URL of the store.
-    pub(super) url: String,
+    /// The beginning of each message, such as the URL of the store.
+    pub(super) subject: String,
     /// The values of its keys and tokens.
     pub(super) secrets: Vec<String>,
 }
@@ -47,10 +47,10 @@ impl ErrorContext {
             words = words.replace(secret, "[hidden]");
         }
 
-        // The query of a URL can hold a signature.
+        // The query of a URL can hold a signature, or the token of a web identity.
         let parts: Vec<&str> = words.split_whitespace().map(without_query).collect();
         let line: String = parts.join(" ").chars().take(MESSAGE_CHARS_MAX).collect();
-        StoreError::new(kind, format!("{}: {line}", self.url))
+        StoreError::new(kind, format!("{}: {line}", self.subject))
     }
 }
 
@@ -124,7 +124,7 @@ fn element<'a>(text: &'a str, name: &str) -> Option<&'a str> {
 
 fn without_query(word: &str) -> &str {
     match word.split_once('?') {
-        Some((address, _)) if address.contains("://") => address,
+        Some((address, query)) if address.contains("://") || query.contains("Token=") => address,
         _ => word,
     }
 }

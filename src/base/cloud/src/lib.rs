@@ -10,6 +10,7 @@ mod conflicts;
 mod connect;
 mod directory;
 mod errors;
+mod logins;
 mod multipart;
 mod options;
 mod store;

@@ -7,16 +7,21 @@ use object_store::aws::AmazonS3ConfigKey;
 use object_store::azure::AzureConfigKey;
 use object_store::gcp::GoogleConfigKey;
 
+use crate::logins::{self, Login};
+
 /// Options by the names that `object_store` gives them, without its aliases.
 pub(super) type Options = BTreeMap<String, String>;
 
-/// The variables of the process.
+/// The variables of the process that are not empty.
 pub(super) type Environment = BTreeMap<String, String>;
 
 /// What the options of one cloud mean.
 pub(super) struct Cloud {
     /// The beginning of its environment variables.
     variables: &'static str,
+    /// Variables of the cloud's own tools that are not named after their option, with that option.
+    other_variables: &'static [(&'static str, &'static str)],
+    pub(super) logins: &'static [Login],
     /// The options that hold credentials, or choose where they come from.
     credentials: &'static [&'static str],
     endpoints: &'static [&'static str],
@@ -26,6 +31,8 @@ pub(super) struct Cloud {
 
 pub(super) const S3: Cloud = Cloud {
     variables: "AWS_",
+    other_variables: &[("AWS_EC2_METADATA_SERVICE_ENDPOINT", "aws_metadata_endpoint")],
+    logins: logins::AWS,
     credentials: &[
         "aws_access_key_id",
         "aws_secret_access_key",
@@ -38,6 +45,8 @@ pub(super) const S3: Cloud = Cloud {
 
 pub(super) const GOOGLE: Cloud = Cloud {
     variables: "GOOGLE_",
+    other_variables: &[],
+    logins: logins::GOOGLE,
     credentials: &[
         "google_application_credentials",
         "google_bearer_token",
@@ -50,6 +59,8 @@ pub(super) const GOOGLE: Cloud = Cloud {
 
 pub(super) const AZURE: Cloud = Cloud {
     variables: "AZURE_",
+    other_variables: &[("IDENTITY_ENDPOINT", "azure_msi_endpoint")],
+    logins: logins::AZURE,
     credentials: &[
         "azure_federated_token_file",
         "azure_storage_account_key",
@@ -88,6 +99,40 @@ impl Settings {
     pub(super) fn get_explicit(&self, name: &str) -> Option<&str> {
         self.get(name).filter(|_| self.explicit.contains_key(name))
     }
+}
+
+/// The hosts of AWS in China end in `.cn`, which `object_store` does not know. Returns the endpoints
+/// that such a region needs and `options` lack.
+pub(super) fn endpoints_in_china(bucket: &str, options: &Options) -> Options {
+    let region = options
+        .get("aws_region")
+        .or(options.get("aws_default_region"));
+    let Some(region) = region.filter(|region| region.starts_with("cn-")) else {
+        return Options::new();
+    };
+
+    let has = |switch: &str| options.get(switch).is_some_and(|value| is_on(value));
+    let mut s3 = "s3".to_owned();
+    if has("aws_virtual_hosted_style_request") {
+        s3 = format!("{bucket}.s3");
+    }
+    if has("aws_use_dualstack_endpoint") {
+        s3.push_str(".dualstack");
+    }
+
+    let mut endpoints = Options::new();
+    for (name, host) in [
+        ("aws_endpoint", s3.as_str()),
+        ("aws_endpoint_url_sts", "sts"),
+    ] {
+        if !options.contains_key(name) {
+            endpoints.insert(
+                name.to_owned(),
+                format!("https://{host}.{region}.amazonaws.com.cn"),
+            );
+        }
+    }
+    endpoints
 }
 
 /// Whether `object_store` reads `value` as true.
@@ -135,6 +180,15 @@ impl Cloud {
             let is_replaced = has_endpoint && self.endpoints.contains(&name.as_str());
             if !is_foreign && !is_replaced {
                 options.entry(name).or_insert_with(|| value.clone());
+            }
+        }
+
+        for (variable, name) in self.other_variables {
+            if let Some(address) = environment.get(*variable)
+                && !has_credentials
+            {
+                let address = address.trim_end_matches('/').to_owned();
+                options.entry((*name).to_owned()).or_insert(address);
             }
         }
 
@@ -223,6 +277,30 @@ pub(crate) mod tests {
         let expected = "aws_endpoint=http://127.0.0.1:1 allow_http=true aws_region=north \
                         aws_access_key_id=theirs aws_session_token=theirs";
         assert_eq!(options("endpoint=http://127.0.0.1:1"), Ok(pairs(expected)));
+    }
+
+    #[test]
+    fn a_region_in_china_has_its_own_hosts() {
+        let added = |options: &str| endpoints_in_china("vault", &pairs(options));
+        assert_eq!(added("aws_region=eu-north-1"), pairs(""));
+        assert_eq!(
+            added("aws_region=cn-north-1 aws_endpoint=own"),
+            pairs("aws_endpoint_url_sts=https://sts.cn-north-1.amazonaws.com.cn")
+        );
+        assert_eq!(
+            added("aws_region=cn-north-1 aws_virtual_hosted_style_request=true")["aws_endpoint"],
+            "https://vault.s3.cn-north-1.amazonaws.com.cn"
+        );
+    }
+
+    #[test]
+    fn the_identity_endpoint_of_azure_is_passed_on() {
+        let environment = pairs("IDENTITY_ENDPOINT=http://127.0.0.1:1/token");
+        let settings = AZURE.settings(&Options::new(), &environment).unwrap();
+        assert_eq!(
+            settings.all,
+            pairs("azure_msi_endpoint=http://127.0.0.1:1/token")
+        );
     }
 
     #[test]
