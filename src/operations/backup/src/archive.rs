@@ -41,7 +41,7 @@ pub struct Archive {
     /// The key of an object that is known to lie in this backup.
     landmark: Shared<String>,
     /// Whether the store has ever refused to overwrite an object.
-    keeps_revisions: Shared<bool>,
+    may_have_revisions: Shared<bool>,
 }
 
 impl Archive {
@@ -53,11 +53,11 @@ impl Archive {
             url: location.url.trim_end_matches('/').to_owned(),
             store: store.map_err(|error| Error::Refused(error.message))?,
             landmark: runtime.shared(IDENTITY.to_owned()),
-            keeps_revisions: runtime.shared(false),
+            may_have_revisions: runtime.shared(false),
         })
     }
 
-    /// Where it is.
+    /// The URL of the backup, without a slash at its end.
     pub fn url(&self) -> &str {
         &self.url
     }
@@ -206,7 +206,7 @@ impl Archive {
         let Some(number) = self.last_revision(key).await? else {
             return original;
         };
-        self.keeps_revisions.with(|keeps| *keeps = true).await;
+        self.may_have_revisions.with(|may| *may = true).await;
         self.read(&revision_key(key, number)).await
     }
 
@@ -254,21 +254,41 @@ impl Archive {
         self.check_stored(key).await
     }
 
-    /// Replaces the document of the object `key`, or else adds a revision of it.
+    /// Replaces the document of the object `key`, or else adds a revision of it. Readers prefer any
+    /// revision to the object itself, so an object that has one is never overwritten again.
     pub(crate) async fn rewrite(&self, key: &str, document: &impl Serialize) -> Result<()> {
-        if !self.keeps_revisions.with(|keeps| *keeps).await {
-            match self.put(key, seal(key, document).into()).await {
-                Ok(()) => return self.check_stored(key).await,
-                // Keys that have expired cannot read either.
-                Err(Error::Refused(_)) => self.check_mounted().await?,
-                Err(error) => return Err(error),
-            }
-            self.keeps_revisions.with(|keeps| *keeps = true).await;
+        let mut last = None;
+        if self.may_have_revisions.with(|may| *may).await {
+            last = self.last_revision(key).await?;
         }
 
-        let number = self.last_revision(key).await?.map_or(0, |last| last + 1);
-        let key = revision_key(key, number);
+        if last.is_none() {
+            let reason = match self.overwrite(key, seal(key, document).into()).await {
+                Ok(()) => return self.check_stored(key).await,
+                Err(Error::Refused(reason)) => reason,
+                Err(error) => return Err(error),
+            };
+
+            // If reading fails too, the cause is the login, and not a policy against overwriting.
+            self.check_mounted().await?;
+            tracing::warn!("an object cannot be overwritten, so it gets revisions: {reason}");
+            self.may_have_revisions.with(|may| *may = true).await;
+            last = self.last_revision(key).await?;
+        }
+
+        let key = revision_key(key, last.map_or(0, |last| last + 1));
         self.add(&key, seal(&key, document).into()).await
+    }
+
+    /// Repeats a refused write, since a store may refuse single requests while its policy changes.
+    async fn overwrite(&self, key: &str, content: Bytes) -> Result<()> {
+        for _ in 1..ATTEMPTS {
+            match self.put(key, content.clone()).await {
+                Err(Error::Refused(_)) => self.runtime.sleep(RETRY_DELAY).await,
+                other => return other,
+            }
+        }
+        self.put(key, content).await
     }
 
     async fn last_revision(&self, key: &str) -> Result<Option<u64>> {
@@ -285,8 +305,8 @@ impl Archive {
         Ok(None)
     }
 
-    /// A directory whose volume is not mounted takes writes too. It may so get an identity and a head,
-    /// but never the `last` checkpoint that was stored on the volume.
+    /// Chooses the object whose presence shows that the volume is mounted. The empty mount point takes
+    /// writes too, and may get an identity and a head, but it never has the `last` checkpoint.
     pub(crate) fn set_landmark(&self, last: Option<CheckpointId>) {
         let key = last.map_or_else(|| IDENTITY.to_owned(), CheckpointId::key);
         self.landmark.with_now(|landmark| *landmark = key);
