@@ -62,11 +62,12 @@ def start_relay(lab: Lab, port: int, broker_port: int) -> Path:
     run([programs.openssl(), "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", certificate, *subject])
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(certificate, key)
+    has_throttled = threading.Event()
 
     class Relay(socketserver.BaseRequestHandler):
         def handle(self) -> None:
             with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", broker_port)) as broker:
-                serve(tls.wrap_socket(self.request, server_side=True), broker)
+                serve(tls.wrap_socket(self.request, server_side=True), broker, has_throttled)
 
     server = lab.enter_context(socketserver.ThreadingTCPServer(("127.0.0.1", port), Relay))
     server.daemon_threads = True
@@ -75,7 +76,7 @@ def start_relay(lab: Lab, port: int, broker_port: int) -> Path:
     return certificate
 
 
-def serve(client: socket.socket, broker: socket.socket) -> None:
+def serve(client: socket.socket, broker: socket.socket, has_throttled: threading.Event) -> None:
     requests, responses = client.makefile("rb"), broker.makefile("rb")
     while request := frame(requests):
         api, _, correlation = struct.unpack_from(">hhi", request)
@@ -85,7 +86,11 @@ def serve(client: socket.socket, broker: socket.socket) -> None:
         elif api == SASL_AUTHENTICATE:
             token = request.split(b"auth=Bearer ")[1].split(b"\1")[0].decode()
             error = 0 if is_valid(token) else SASL_AUTHENTICATION_FAILED
-            response = struct.pack(">ibhbbqb", correlation, 0, error, 0, 1, 0, 0)
+            message = b""
+            if not has_throttled.is_set():
+                has_throttled.set()
+                error, message = SASL_AUTHENTICATION_FAILED, b"Too many connects"
+            response = struct.pack(">ibhb", correlation, 0, error, len(message) + 1) + message + struct.pack(">bqb", 1, 0, 0)
         else:
             broker.sendall(struct.pack(">i", len(request)) + request)
             response = frame(responses)
@@ -99,6 +104,8 @@ def test_commands_mirrors_and_backups_log_in_with_iam(monkeypatch: pytest.Monkey
     with Lab() as source_lab, Lab() as lab:
         plain, behind, relay, controller = (free_port() for _ in range(4))
         msk = f"127.0.0.1:{relay}"
+        for name in ("AWS_METADATA_ENDPOINT", "AWS_ENDPOINT_URL_STS"):
+            monkeypatch.setenv(name, f"https://{msk}")
         listeners = {
             "listeners": f"PLAINTEXT://127.0.0.1:{plain},MSK://127.0.0.1:{behind},CONTROLLER://127.0.0.1:{controller}",
             "advertised.listeners": f"PLAINTEXT://127.0.0.1:{plain},MSK://{msk}",

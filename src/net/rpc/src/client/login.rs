@@ -144,6 +144,10 @@ async fn log_in(
                 Some(text) if !text.is_empty() => text.to_string(),
                 _ => name_of(answer.error_code),
             };
+            // MSK throttles logins with the error code for wrong keys. Only its message differs.
+            if sasl.is_aws_iam() && reason.contains("Too many connects") {
+                return Err(RpcError::Disconnected { reason });
+            }
             return Err(failed(reason));
         }
 
