@@ -354,6 +354,55 @@ fn a_topic_without_a_leader_keeps_its_records_and_holds_up_no_other() {
 }
 
 #[test]
+fn a_commit_that_is_stuck_holds_up_only_the_topic_without_its_marker() {
+    run_on(3, async |lab| {
+        let client = &lab.east.client;
+        let mut strict = NewTopic::new("strict", 1, 3);
+        strict
+            .configs
+            .push(("min.insync.replicas".to_owned(), "3".to_owned()));
+        client.create_topics(&[strict]).await.unwrap();
+        lab.write("strict", "x").await;
+        save(lab).await;
+
+        let mut producer = TransactionalProducer::init(client, TransactionConfig::new("job"))
+            .await
+            .unwrap();
+        let mut transaction = producer.begin().await.unwrap();
+        for topic in ["log", "strict"] {
+            let record = ProducerRecord::new(partition(topic, 0).topic, "b");
+            transaction.send(record).await.unwrap().await.unwrap();
+        }
+        let node = lab.east.cluster.at(2);
+        node.take_down();
+        lab.context.world.sleep(Duration::from_secs(15)).await;
+        transaction.commit().await.unwrap();
+
+        let error = lab.try_save(&lab.east, &Job::default()).await.unwrap_err();
+        assert_eq!(
+            error.to_string(),
+            "the checkpoint is incomplete: strict-0: transaction \"job\" does not complete its commit"
+        );
+        let (incomplete, _) = lab.archive.find(None).await.unwrap();
+
+        lab.write("log", "c").await;
+        let others = Job {
+            exclude: "strict".to_owned(),
+            ..Job::default()
+        };
+        lab.try_save(&lab.east, &others).await.unwrap();
+        let (last, _) = lab.archive.find(None).await.unwrap();
+        let state = lab.archive.checkpoint(last).await.unwrap().state;
+        assert!(!state.has_whole_transactions);
+
+        node.let_start();
+        lab.context.world.sleep(Duration::from_secs(10)).await;
+        assert_eq!(values_at(lab, "log", incomplete).await, ["a", "b"]);
+        assert_eq!(values_at(lab, "log", last).await, ["a", "b", "c"]);
+    });
+}
+
+#[test]
 fn verify_tells_of_records_that_were_deleted_before_they_were_saved() {
     run(async |lab| {
         save(lab).await;

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use milena_client::{Client, ClientError, RpcError, TransactionFilter, TransactionState};
+use milena_client::Client;
 use milena_mirror::Phase;
 use milena_mirror::backup::BackupRequest;
 use milena_mirror::patterns::listed;
@@ -22,6 +22,7 @@ use milena_mirror_client::topics::FOLLOWED;
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, Instant, NodeId, TopicName, TopicPartition};
 
+use super::commits::{Commits, does_not_complete};
 use super::job::{Patterns, TURNS, Turn};
 use super::layout::{Layout, Offsets};
 use super::{groups, hold, ownership};
@@ -32,11 +33,11 @@ use crate::{logins, policies, settings};
 const PARTITIONS_PER_REQUEST: usize = 2_000;
 const TOPICS_PER_REQUEST: usize = 200;
 
-const COMMIT_TIMEOUT: Duration = Duration::from_secs(3);
-const COMMIT_POLL_INTERVAL: Duration = Duration::from_millis(10);
-
 /// Kafka logs an error for each hold. It is asked again only because it may have been replaced.
 const HOLD_RETRY_DELAY: Duration = Duration::from_secs(3_600);
+
+/// After so long, checkpoints go on without a topic that cannot be read. It is tried again as often.
+pub(super) const TOPIC_PATIENCE: Duration = Duration::from_secs(30);
 
 const NEVER_SAVED: &str = "delegation tokens, mirrors, and the settings of single brokers";
 
@@ -61,6 +62,7 @@ pub(super) struct Cutter<'a> {
     pub patterns: Patterns,
     /// The brokers are not asked to hold before this time. `None`: never.
     pub next_hold: Option<Instant>,
+    pub commits: Commits,
 }
 
 impl Cutter<'_> {
@@ -138,13 +140,27 @@ impl Cutter<'_> {
 
     async fn read_in_hold(&mut self, layout: &Layout, state: &mut State) -> Result<Offsets> {
         let client = self.client;
+        let commits = &mut self.commits;
+
+        // Once a topic is left out, the checkpoint cannot have whole transactions, so waiting gains nothing.
+        let patience = if self.patterns.stuck.is_empty() {
+            TOPIC_PATIENCE
+        } else {
+            Duration::ZERO
+        };
+        let stuck = commits.find_stuck(client, layout, patience).await?;
+        if let Some(id) = &stuck {
+            let reason = does_not_complete(id);
+            tracing::warn!("{reason}, so this checkpoint may have parts of transactions");
+        }
+
         let now = client.runtime().clock.now();
-        if self.next_hold.is_none_or(|next| now < next) {
-            return read_groups_and_ends(client, layout, state).await;
+        if stuck.is_some() || self.next_hold.is_none_or(|next| now < next) {
+            return read_groups_and_ends(client, commits, layout, state).await;
         }
 
         // With a commit that is stuck, each hold would delay all others for nothing.
-        until_commits_complete(client).await?;
+        commits.until_complete(client).await?;
 
         if let Some(bookmarks) = hold::ask_all(client, layout, BackupRequest::Bookmarks).await? {
             read_groups(client, layout, state).await?;
@@ -159,7 +175,7 @@ impl Cutter<'_> {
         let id = client.runtime().entropy.next_u64();
         let held = async {
             state.has_whole_transactions = tell_all(BackupRequest::Begin(id)).await?.is_some();
-            read_groups_and_ends(client, layout, state).await
+            read_groups_and_ends(client, commits, layout, state).await
         };
         let ends = held.await;
         let released = tell_all(BackupRequest::End(id)).await;
@@ -177,6 +193,7 @@ impl Cutter<'_> {
 
 async fn read_groups_and_ends(
     client: &Client,
+    commits: &mut Commits,
     layout: &Layout,
     state: &mut State,
 ) -> Result<Offsets> {
@@ -185,7 +202,7 @@ async fn read_groups_and_ends(
     let mut ends = Offsets::new();
     for turn in TURNS {
         if turn == Turn::Records && !state.has_whole_transactions {
-            until_commits_complete(client).await?;
+            commits.until_complete(client).await?;
         }
         ends.extend(offsets(client, layout, &[turn], LATEST).await?);
     }
@@ -208,32 +225,6 @@ pub(super) fn note_stuck(state: &mut State, topic: &str, reason: String) {
         .push(format!("the newer records of topic {topic} ({reason})"));
     state.stuck.insert(topic.to_owned(), reason);
     state.has_whole_transactions = false;
-}
-
-/// Waits until the commits that are decided now have all their markers.
-async fn until_commits_complete(client: &Client) -> Result<()> {
-    let runtime = client.runtime();
-    let deadline = runtime.clock.now().after(COMMIT_TIMEOUT);
-
-    let mut waiting = committing(client).await?;
-    while let Some(id) = waiting.first() {
-        if runtime.clock.now() >= deadline {
-            return unavailable(format!("transaction {id:?} does not complete its commit"));
-        }
-        runtime.sleep(COMMIT_POLL_INTERVAL).await;
-        waiting = &waiting & &committing(client).await?;
-    }
-    Ok(())
-}
-
-/// Kafka cannot tell this before 3.0.
-async fn committing(client: &Client) -> Result<BTreeSet<String>> {
-    let mut filter = TransactionFilter::default();
-    filter.states.push(TransactionState::PrepareCommit);
-    match client.list_transactions(&filter).await {
-        Err(ClientError::Rpc(RpcError::Unsupported { .. })) => Ok(BTreeSet::new()),
-        listed => Ok(listed?.into_iter().map(|listing| listing.id).collect()),
-    }
 }
 
 async fn offsets(
@@ -310,7 +301,7 @@ async fn read_settings(
     Ok(settings)
 }
 
-/// One denial fails the whole call.
+/// Finds the topic whose settings are denied. A call for several topics fails as a whole.
 async fn first_denied(client: &Client, names: &[TopicName]) -> Option<Error> {
     for name in names.chunks(1) {
         if let Err(error) = client.topic_settings(name, &[]).await
@@ -325,7 +316,8 @@ async fn first_denied(client: &Client, names: &[TopicName]) -> Option<Error> {
     None
 }
 
-/// Hosted services keep these to themselves, which is no reason to save nothing.
+/// Reads ACLs, quotas, settings and users. A hosted service may refuse them; the backup then notes
+/// what is missing, and saves the rest.
 async fn read_parts(
     client: &Client,
     broker: NodeId,

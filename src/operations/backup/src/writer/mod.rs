@@ -3,6 +3,7 @@
 
 mod claim;
 mod clock;
+mod commits;
 mod coverage;
 mod cut;
 mod expiry;
@@ -27,7 +28,8 @@ use milena_types::Instant;
 
 use self::claim::Claim;
 use self::clock::ClockWatch;
-use self::cut::{CheckpointTarget, Cutter};
+use self::commits::Commits;
+use self::cut::{CheckpointTarget, Cutter, TOPIC_PATIENCE};
 pub use self::job::Job;
 use self::layout::Layout;
 use self::ownership::{check_owner, check_remembered, create_backup, fence_earlier_quorums};
@@ -40,8 +42,6 @@ use crate::format::{CheckpointId, HEAD, Head, IDENTITY, Identity, State};
 
 /// After failures for so long, a writer gives up its claim. Another one may be in a better place.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// After so long, checkpoints go on without a topic that cannot be read. It is tried again as often.
-const TOPIC_PATIENCE: Duration = Duration::from_secs(30);
 
 /// Each attempt may delay commits, so the pause between attempts grows.
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
@@ -78,7 +78,7 @@ struct Writer<'a> {
     has_checked_patterns: bool,
     /// What the cluster remembers of the backup.
     known: Option<BackupStatus>,
-    /// When it last got further.
+    /// When the writer last made progress.
     worked_at: Instant,
 }
 
@@ -113,6 +113,7 @@ pub fn run<'a>(
             client,
             patterns: job.patterns().map_err(Error::Refused)?,
             next_hold: job.holds_commits.then_some(now),
+            commits: Commits::default(),
         };
         let mut writer = Writer {
             client,
