@@ -124,6 +124,20 @@ def test_a_topic_that_would_be_open_to_all_is_not_promoted(lab: Lab) -> None:
     target.milena("mirror", "promote", "old", "--still-for", "100ms", "--accept-wider-rights")
 
 
+def test_a_topic_without_acls_is_promoted_only_once_it_is_protected(lab: Lab) -> None:
+    source = Cluster(lab.enter_context(Lab()), settings=ACLS, cluster_id=SOURCE_ID)
+    target = Cluster(lab, settings=ACLS | {"allow.everyone.if.no.acl.found": "true"})
+    source.milena("produce", "salaries", stdin="secret\n")
+    target.milena("mirror", "create", "old", "--topics", "salaries", "--acls", "--from", source.bootstrap)
+    with pytest.raises(AssertionError, match="everybody may use salaries here"):
+        target.milena("mirror", "promote", "old")
+
+    # The lists of ACLs differ, but whoever may read a topic may describe it too.
+    source.milena("acl", "allow", "ann", "--topic", "salaries", "-o", "read")
+    target.milena("acl", "allow", "ann", "--topic", "salaries", "-o", "describe")
+    target.milena("mirror", "promote", "old", "--still-for", "100ms")
+
+
 def test_a_mirror_and_its_reversal_bring_no_other_topic_and_no_wider_right(lab: Lab) -> None:
     old = Cluster(lab.enter_context(Lab()), settings=ACLS, cluster_id=SOURCE_ID)
     new = Cluster(lab, settings=ACLS)

@@ -2,6 +2,7 @@
 //! for each selected record, group, queue, setting and ACL: the target has the same, or a [`Finding`]
 //! names it. It changes nothing.
 
+mod access;
 mod content;
 mod groups;
 mod records;

@@ -1,4 +1,5 @@
-//! Audits the ACLs, also of a mirror that does not copy them.
+//! Audits who may do what, also for a mirror that does not copy ACLs. Each ACL that only one side has
+//! is named, but it is a wider right only if somebody gains by the difference.
 
 use std::collections::BTreeSet;
 
@@ -8,11 +9,39 @@ use milena_client::{
 use milena_mirror::Selection;
 use milena_mirror::patterns::listed;
 use milena_mirror_client::acls::{Changes, changes, copied, has_moved, is_fence, is_owned, limits};
-use milena_mirror_client::topics::values;
 use milena_mirror_client::{Error, Result};
+use milena_security::acl::Authorizer;
 use milena_types::{ErrorCode, NodeId};
 
+use super::access::Access;
 use super::{Audit, Kind, Scope, is_in};
+
+const NOT_COMPARED: &str = "ACLs were not compared: that needs Describe on both clusters";
+const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
+
+/// The settings of an authorizer. Each is `None` if it is hidden, as Kafka does once it is set.
+#[derive(Default)]
+struct Defaults {
+    /// Whether everybody may use a resource without ACLs.
+    is_open: Option<bool>,
+    super_users: Option<BTreeSet<String>>,
+}
+
+/// What both clusters allow. A hidden setting counts as closed at the source, and as open here.
+struct Sides {
+    source: Access,
+    now: Access,
+    /// This cluster after the `pending` changes.
+    promoted: Access,
+    pending: Changes,
+}
+
+impl Sides {
+    fn is_widened_by(&self, acl: &AclBinding) -> bool {
+        self.now.exceeds_within(&self.source, acl)
+            || self.promoted.exceeds_within(&self.source, acl)
+    }
+}
 
 enum Rights {
     Acls(Vec<AclBinding>),
@@ -24,21 +53,26 @@ enum Rights {
 pub(super) async fn check(scope: &Scope<'_>, groups: &[String], audit: &mut Audit) -> Result<()> {
     let there = rights_of(scope.pair.source).await?;
     let here = rights_of(scope.pair.target).await?;
+    if is_msk(scope) {
+        audit.add(
+            Kind::Note,
+            "the IAM policies of the source were not seen, and its ACLs do not apply to IAM logins",
+        );
+    }
+
     match (there, here) {
         (Rights::Acls(there), Rights::Acls(here)) => {
-            compare(scope, groups, &there, &here, audit)?;
-            check_unprotected(scope, &there, &here, audit).await?;
+            Box::pin(check_access(
+                scope,
+                groups,
+                Some(there.as_slice()),
+                &here,
+                audit,
+            ))
+            .await?;
         }
-        (Rights::Hidden, Rights::Acls(here))
-            if here
-                .iter()
-                .any(|acl| acl.permission == Permission::Allow && concerns(scope, groups, acl)) =>
-        {
-            audit.add(
-                Kind::WiderRight,
-                "the grants here may be wider: to compare them needs Describe on the \
-                 source cluster",
-            );
+        (Rights::Hidden, Rights::Acls(here)) => {
+            Box::pin(check_access(scope, groups, None, &here, audit)).await?;
         }
         (Rights::NoAuthorizer, Rights::NoAuthorizer) => {}
         (Rights::NoAuthorizer, _) => audit.add(
@@ -49,10 +83,7 @@ pub(super) async fn check(scope: &Scope<'_>, groups: &[String], audit: &mut Audi
             Kind::WiderRight,
             "only the source has an authorizer, so everybody may do all here",
         ),
-        _ => audit.add(
-            Kind::Note,
-            "ACLs were not compared: that needs Describe on both clusters",
-        ),
+        _ => audit.add(Kind::Note, NOT_COMPARED),
     }
     Ok(())
 }
@@ -68,47 +99,141 @@ fn concerns(scope: &Scope<'_>, groups: &[String], acl: &AclBinding) -> bool {
     }
 }
 
-/// Where a topic without ACLs is open to all, even a missing grant is a wider right.
-async fn check_unprotected(
+fn is_msk(scope: &Scope<'_>) -> bool {
+    let mut servers = scope.report.mirror.source.servers.iter();
+    servers.any(|server| server.contains(".kafka") && server.contains(".amazonaws.com"))
+}
+
+/// For two clusters with authorizers. `there` is `None` if the source hides its ACLs.
+async fn check_access(
     scope: &Scope<'_>,
-    there: &[AclBinding],
+    groups: &[String],
+    there: Option<&[AclBinding]>,
     here: &[AclBinding],
     audit: &mut Audit,
 ) -> Result<()> {
-    const KEY: &str = "allow.everyone.if.no.acl.found";
-
-    let has_acl = |acls: &[AclBinding], topic: &str| {
-        acls.iter().any(|acl| {
-            acl.resource_type == ResourceType::Topic && acl.applies_to(topic) && !is_fence(acl)
-        })
+    let of_target = defaults_of(scope.pair.target).await?;
+    // Without its ACLs, or beside IAM policies, the settings of the source do not tell what is open.
+    let of_source = match there {
+        Some(_) if !is_msk(scope) => defaults_of(scope.pair.source).await?,
+        _ => Defaults::default(),
     };
-    let mut bare = Vec::from_iter(scope.topics.keys().map(ToString::to_string));
-    bare.retain(|topic| {
-        !scope.is_cut_over(topic) && has_acl(there, topic) && !has_acl(here, topic)
-    });
-    if bare.is_empty() || scope.report.mirror.options.acls {
-        return Ok(());
+
+    let pending = match there {
+        Some(there) if scope.report.mirror.options.acls => {
+            changes(there, here, scope.report, &scope.topics)
+        }
+        _ => Changes::default(),
+    };
+    let mut promoted = [here, pending.new.as_slice()].concat();
+    promoted.retain(|acl| !pending.revoked.contains(acl));
+
+    let source = Authorizer::new(
+        of_source.super_users.clone().unwrap_or_default(),
+        of_source.is_open == Some(true),
+    );
+    let target = Authorizer::new([], of_target.is_open != Some(false));
+    let sides = Sides {
+        source: Access::new(there.unwrap_or_default(), source),
+        now: Access::new(here, target.clone()),
+        promoted: Access::new(&promoted, target),
+        pending,
+    };
+
+    let is_grant =
+        |acl: &AclBinding| acl.permission == Permission::Allow && concerns(scope, groups, acl);
+    match there {
+        Some(there) => compare(scope, groups, there, here, &sides, audit)?,
+        None if here.iter().any(is_grant) => audit.add(
+            Kind::WiderRight,
+            "the grants here may be wider: to compare them needs Describe on the source cluster",
+        ),
+        None => audit.add(Kind::Note, NOT_COMPARED),
+    }
+    if of_target.is_open != Some(false) {
+        check_unprotected(scope, groups, &sides, of_target.is_open.is_some(), audit);
     }
 
-    let target = scope.pair.target;
-    let broker = target
-        .describe_cluster()
-        .await?
-        .brokers
-        .into_keys()
-        .next()
-        .unwrap_or(NodeId::NONE);
-    let settings = match target.settings(Configured::Broker(broker)).await {
-        Err(error) if error.is_denied() => None,
-        found => Some(values(found?)),
-    };
-    if settings.is_none_or(|settings| settings.get(KEY).is_some_and(|value| value == "true")) {
+    // Nearly every cluster has administrators of its own, so they do not stop a promotion.
+    let known = of_source.super_users.unwrap_or_default();
+    let further = Vec::from_iter(&of_target.super_users.unwrap_or_default() - &known);
+    if !further.is_empty() {
         audit.add(
-            Kind::WiderRight,
-            format!("with {KEY}, everybody may use {} here", listed(&bare)),
+            Kind::Note,
+            format!("super users may do everything here: {}", listed(&further)),
         );
     }
     Ok(())
+}
+
+/// Names the topics and groups that will have no ACL here, and so be open to more than at the source.
+fn check_unprotected(
+    scope: &Scope<'_>,
+    groups: &[String],
+    sides: &Sides,
+    is_known_open: bool,
+    audit: &mut Audit,
+) {
+    let mut topics = Vec::from_iter(scope.topics.keys().map(ToString::to_string));
+    topics.retain(|topic| !scope.is_cut_over(topic));
+    if topics.is_empty() {
+        return;
+    }
+
+    for (kind, noun, mut names) in [
+        (ResourceType::Topic, "", topics),
+        (ResourceType::Group, "the groups ", groups.to_vec()),
+    ] {
+        names.retain(|name| {
+            !sides.promoted.has_acl(kind, name)
+                && sides.promoted.exceeds_on(&sides.source, kind, name)
+        });
+        if names.is_empty() {
+            continue;
+        }
+
+        // The setting is off by default. If it is hidden, only a lost ACL stops a promotion.
+        let loses_acl = names.iter().any(|name| sides.source.has_acl(kind, name));
+        let finding = if is_known_open || loses_acl {
+            Kind::WiderRight
+        } else {
+            Kind::Note
+        };
+        audit.add(
+            finding,
+            format!(
+                "with {ALLOW_EVERYONE}, everybody may use {noun}{} here",
+                listed(&names)
+            ),
+        );
+    }
+}
+
+async fn defaults_of(client: &Client) -> Result<Defaults> {
+    let brokers = client.describe_cluster().await?.brokers;
+    let broker = brokers.into_keys().next().unwrap_or(NodeId::NONE);
+    let settings = match client.settings(Configured::Broker(broker)).await {
+        // A hosted service may refuse with another code than a denial.
+        Err(error) if error.code().is_some() && !error.is_retriable() => {
+            return Ok(Defaults::default());
+        }
+        found => found?,
+    };
+
+    let value_of = |key: &str| match settings.iter().find(|setting| setting.name == key) {
+        Some(setting) => setting.value.clone(),
+        None => Some(String::new()),
+    };
+    Ok(Defaults {
+        is_open: value_of(ALLOW_EVERYONE).map(|value| value.trim().eq_ignore_ascii_case("true")),
+        super_users: value_of("super.users").map(|list| {
+            let users = list.split(';').map(str::trim);
+            users
+                .filter(|user| !user.is_empty())
+                .map(str::to_owned)
+                .collect()
+        }),
+    })
 }
 
 async fn rights_of(client: &Client) -> Result<Rights> {
@@ -131,17 +256,14 @@ fn compare(
     groups: &[String],
     all_there: &[AclBinding],
     all_here: &[AclBinding],
+    sides: &Sides,
     audit: &mut Audit,
 ) -> Result<()> {
     let report = scope.report;
     let wave = report.only(|topic| is_in(scope.wave, topic));
     let selection = Selection::of(&report.mirror.options).map_err(Error::Refused)?;
     let is_over = wave.read_only().topics.is_empty();
-    let pending = if report.mirror.options.acls {
-        changes(all_there, all_here, report, &scope.topics)
-    } else {
-        Changes::default()
-    };
+    let pending = &sides.pending;
 
     let wanted = copied(all_there, &wave, &scope.topics);
     let there = BTreeSet::from_iter(all_there);
@@ -160,7 +282,9 @@ fn compare(
             Kind::Note
         } else if pending.new.contains(acl) {
             Kind::Pending
-        } else if acl.permission == Permission::Deny && here.iter().any(|grant| limits(acl, grant))
+        } else if acl.permission == Permission::Deny
+            && here.iter().any(|grant| limits(acl, grant))
+            && sides.is_widened_by(acl)
         {
             Kind::WiderRight
         } else {
@@ -180,7 +304,7 @@ fn compare(
             && acl.resource_type != ResourceType::TransactionalId
         {
             continue;
-        } else if applies && acl.permission == Permission::Allow {
+        } else if applies && acl.permission == Permission::Allow && sides.is_widened_by(acl) {
             Kind::WiderRight
         } else {
             Kind::Note
