@@ -198,11 +198,6 @@ pub fn write<'a>(
     })
 }
 
-/// Whether `problem` is one of this module's sentences about a single group.
-pub fn is_about_one_group(problem: &str) -> bool {
-    problem.starts_with("group ")
-}
-
 fn has_members(error: &ClientError) -> bool {
     matches!(
         error.code(),

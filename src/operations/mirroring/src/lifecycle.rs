@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use milena_client::{AclFilter, Client};
 use milena_mirror::protocol::{Command, Update};
-use milena_mirror::{Login, Mirror, MirrorReport, Options, Phase, Source};
+use milena_mirror::{Login, Mirror, MirrorReport, Options, Phase, ProblemKind, Source};
 use milena_mirror_client::{Error, Result, control, topics};
 use milena_runtime::BoxFuture;
 use milena_types::TopicName;
@@ -105,9 +105,11 @@ pub fn until_created<'a>(
 /// Fails if a broker cannot load the login that the mirror has just got.
 pub async fn check_login(target: &Client, name: &str) -> Result<()> {
     target.runtime().sleep(LOGIN_TIME).await;
-    let mut problems = control::describe(target, name).await?.problems;
-    problems.retain(|problem| problem.starts_with(Login::UNUSABLE));
-    problems.pop().map_or(Ok(()), refuse)
+    let mut problems = control::describe(target, name).await?.typed_problems();
+    problems.retain(|problem| problem.kind == ProblemKind::Login);
+    problems
+        .pop()
+        .map_or(Ok(()), |problem| refuse(problem.text))
 }
 
 /// Lets the mirror follow again, and its stopped partitions try again. Returns the partitions whose

@@ -18,6 +18,7 @@ pub mod hold;
 mod login;
 pub mod offsets;
 pub mod patterns;
+mod problem;
 pub mod protocol;
 mod report;
 pub mod settings;
@@ -26,6 +27,7 @@ mod state;
 pub use definition::{Mirror, Options, Phase, Selection, Source, belongs_to_cluster};
 pub use fetch_size::FetchSize;
 pub use login::Login;
+pub use problem::{Problem, ProblemKind};
 pub use report::{BrokerReport, CopyError, MirrorReport, PartitionReport, Progress, TopicReport};
 pub use state::{
     CutOverPoint, Gate, LastKnown, OpenTransaction, Origin, PartitionState, Position, Truncation,

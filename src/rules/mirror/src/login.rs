@@ -42,9 +42,6 @@ const KEYS: &[&str] = &[
 pub struct Login(pub BTreeMap<String, String>);
 
 impl Login {
-    /// The start of the problem that a broker reports if it cannot load a login.
-    pub const UNUSABLE: &str = "the login cannot be used";
-
     /// Refers to the login `name`, which the operator has given to each node.
     pub fn of_node(name: &str) -> Login {
         Login([(OF_NODE.to_owned(), name.to_owned())].into())

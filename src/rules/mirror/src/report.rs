@@ -7,6 +7,7 @@ use milena_types::Offset;
 use serde::{Deserialize, Serialize};
 
 use crate::definition::{Mirror, Phase};
+use crate::problem::{Problem, ProblemKind};
 use crate::state::{Gate, LastKnown, Origin, PartitionState};
 
 /// The answer of one broker.
@@ -28,6 +29,9 @@ pub struct MirrorReport {
     pub mirror: Mirror,
     /// Why topics, settings, groups or ACLs do not follow.
     pub problems: Vec<String>,
+    /// The kind of each of the `problems`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub problem_kinds: Vec<ProblemKind>,
     /// The ACLs that it has created, as text.
     pub acls: BTreeSet<String>,
     /// Its copies by name.
@@ -175,11 +179,17 @@ impl MirrorReport {
         MirrorReport {
             mirror,
             problems: Vec::new(),
+            problem_kinds: Vec::new(),
             acls: BTreeSet::new(),
             topics: BTreeMap::new(),
             last_known: LastKnown::default(),
             retired: BTreeSet::new(),
         }
+    }
+
+    /// The problems with their kinds.
+    pub fn typed_problems(&self) -> Vec<Problem> {
+        Problem::from_lists(&self.problems, &self.problem_kinds)
     }
 
     /// The phase of the copy `topic`, or that of the mirror if there is no such copy.
@@ -237,11 +247,13 @@ impl MirrorReport {
     }
 
     fn add(&mut self, other: MirrorReport) {
-        for problem in other.problems {
-            if !self.problems.contains(&problem) {
-                self.problems.push(problem);
+        let mut problems = self.typed_problems();
+        for problem in other.typed_problems() {
+            if !problems.contains(&problem) {
+                problems.push(problem);
             }
         }
+        (self.problems, self.problem_kinds) = Problem::to_lists(problems);
 
         let epoch = |report: &Option<PartitionReport>| report.as_ref().map(|led| led.leader_epoch);
         for (name, other) in other.topics {

@@ -6,6 +6,7 @@ use milena_types::{LeaderEpoch, Offset, TopicId};
 use serde::{Deserialize, Serialize};
 
 use crate::definition::Phase;
+use crate::problem::{Problem, ProblemKind};
 
 /// What makes a topic a copy. Its source has the same name.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -84,6 +85,9 @@ pub struct LastKnown {
     pub behind: BTreeMap<String, i64>,
     /// Why topics, settings, groups or ACLs did not follow when the source last answered.
     pub problems: Vec<String>,
+    /// The kind of each of the `problems`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub problem_kinds: Vec<ProblemKind>,
 }
 
 impl LastKnown {
@@ -93,26 +97,42 @@ impl LastKnown {
     const PROBLEM_BYTES_MAX: usize = 400;
 
     /// From the time at which each copy was complete, with its id.
-    pub fn new(mut times: Vec<(i64, String)>, problems: &[String]) -> LastKnown {
+    pub fn new(mut times: Vec<(i64, String)>, problems: &[Problem]) -> LastKnown {
         times.sort();
         let listed = times.len().saturating_sub(1).min(Self::BEHIND_MAX);
         let complete_at_ms = times.get(listed).map_or(0, |(time, _)| *time);
         times.truncate(listed);
 
-        let mut kept = Vec::new();
-        for problem in problems.iter().take(Self::PROBLEMS_MAX) {
-            kept.push(problem[..problem.floor_char_boundary(Self::PROBLEM_BYTES_MAX)].to_owned());
+        let mut kept = problems.to_vec();
+        if kept.len() > Self::PROBLEMS_MAX {
+            let omitted = kept.split_off(Self::PROBLEMS_MAX - 1);
+            let text = format!("{} further problems", omitted.len());
+            if omitted
+                .iter()
+                .all(|problem| problem.kind == ProblemKind::OneGroup)
+            {
+                kept.push(Problem::of_one_group(text));
+            } else {
+                kept.push(Problem::stuck(text));
+            }
         }
-        if problems.len() > kept.len() {
-            let omitted = problems.len() - kept.len();
-            kept[Self::PROBLEMS_MAX - 1] = format!("{} further problems", omitted + 1);
+        for problem in &mut kept {
+            let end = problem.text.floor_char_boundary(Self::PROBLEM_BYTES_MAX);
+            problem.text.truncate(end);
         }
 
+        let (problems, problem_kinds) = Problem::to_lists(kept);
         LastKnown {
             complete_at_ms,
             behind: times.into_iter().map(|(time, id)| (id, time)).collect(),
-            problems: kept,
+            problems,
+            problem_kinds,
         }
+    }
+
+    /// The problems with their kinds.
+    pub fn typed_problems(&self) -> Vec<Problem> {
+        Problem::from_lists(&self.problems, &self.problem_kinds)
     }
 
     /// A time at which the copy with this id was complete.

@@ -7,10 +7,10 @@ use milena_mirror::cut_over::{self, PRODUCER_ID_RANGE, Step, first_producer_id, 
 use milena_mirror::follow::{Follower, Local};
 use milena_mirror::offsets::{Facts, Verdict, decide};
 use milena_mirror::patterns::Matches;
-use milena_mirror::protocol::encode;
+use milena_mirror::protocol::{decode, encode};
 use milena_mirror::settings::{Settings, tombstone_ms, translated};
 use milena_mirror::{
-    CopyError, FetchSize, LastKnown, Login, OpenTransaction, Origin, Phase, Position,
+    CopyError, FetchSize, LastKnown, Login, OpenTransaction, Origin, Phase, Position, Problem,
 };
 use milena_types::{Offset, Timestamp};
 use proptest::collection::vec;
@@ -190,7 +190,7 @@ proptest! {
     fn the_stored_lag_fits_into_a_record_and_is_never_too_short(times in vec(0..i64::MAX, 0..300)) {
         let ids = (0..).map(|number| format!("{number:022}"));
         let times = Vec::from_iter(times.into_iter().zip(ids));
-        let known = LastKnown::new(times.clone(), &vec!["\"".repeat(1_000); 50]);
+        let known = LastKnown::new(times.clone(), &vec![Problem::stuck("\"".repeat(1_000)); 50]);
 
         prop_assert!(encode(&known).len() <= i16::MAX as usize);
         for (time, id) in &times {
@@ -279,4 +279,17 @@ fn a_stored_login_gets_neither_the_role_nor_the_files_of_a_node() {
         let login = Login([(key.to_owned(), value.to_owned())].into());
         assert!(login.check().unwrap_err().contains("--node-login"));
     }
+}
+
+#[test]
+fn only_a_problem_of_an_earlier_release_is_judged_by_its_words() {
+    let problems = [Problem::stuck("group a".to_owned())];
+    let stored: LastKnown = decode(&encode(&LastKnown::new(Vec::new(), &problems))).unwrap();
+    assert_eq!(stored.typed_problems(), problems);
+
+    let earlier: LastKnown = decode(r#"{"problems":["group a"]}"#).unwrap();
+    assert_eq!(
+        earlier.typed_problems(),
+        [Problem::of_one_group("group a".to_owned())]
+    );
 }

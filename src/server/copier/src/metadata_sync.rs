@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use milena_client::Client;
 use milena_mirror::protocol::Command;
-use milena_mirror::{LastKnown, MirrorReport, Phase};
+use milena_mirror::{LastKnown, MirrorReport, Phase, Problem};
 use milena_mirror_client::groups::Commit;
 use milena_mirror_client::{Result, acls, control, groups, topics};
 
@@ -27,15 +27,15 @@ pub(crate) async fn work(run: Arc<Run>, source: Client) {
             continue;
         }
 
-        // A source that does not answer mends none of the problems that were known before.
+        // If the source does not answer, the problems of its last answer still count.
         let stored = run.last_known();
         let mut known = Vec::new();
         let mut failure = None;
         if let Err(error) = round(&run, &source, &mut known).await {
-            failure = Some(format!(
+            failure = Some(Problem::stuck(format!(
                 "topics, settings and groups do not follow: {error}"
-            ));
-            known.clone_from(&stored.problems);
+            )));
+            known = stored.typed_problems();
         }
         run.set_problems(known.iter().cloned().chain(failure).collect());
 
@@ -51,14 +51,18 @@ pub(crate) async fn work(run: Arc<Run>, source: Client) {
 /// Stores the lag with which a pause has begun.
 pub(crate) async fn remember_pause(run: &Run) {
     while run.goes_on() {
-        if has_lowest_id(run) && remember(run, &run.last_known().problems).await.is_ok() {
+        if has_lowest_id(run)
+            && remember(run, &run.last_known().typed_problems())
+                .await
+                .is_ok()
+        {
             return;
         }
         run.runtime.sleep(ROUND_INTERVAL).await;
     }
 }
 
-async fn remember(run: &Run, problems: &[String]) -> Result<()> {
+async fn remember(run: &Run, problems: &[Problem]) -> Result<()> {
     let report = control::describe(&run.target, &run.name).await?.read_only();
 
     let mut times = Vec::new();
@@ -85,7 +89,7 @@ fn has_lowest_id(run: &Run) -> bool {
     first.is_some_and(|broker| broker.id == run.status.node)
 }
 
-async fn round(run: &Run, source: &Client, problems: &mut Vec<String>) -> Result<()> {
+async fn round(run: &Run, source: &Client, problems: &mut Vec<Problem>) -> Result<()> {
     let Run { target, name, .. } = run;
     let report = control::describe(target, name).await?;
     if report.mirror.phase != Phase::Following {
@@ -99,24 +103,27 @@ async fn round(run: &Run, source: &Client, problems: &mut Vec<String>) -> Result
         Err(error) => Err(error),
     };
     match followed {
-        Ok(of_topics) => problems.extend(of_topics),
-        Err(error) => problems.push(format!("topics and settings do not follow: {error}")),
+        Ok(of_topics) => problems.extend(of_topics.into_iter().map(Problem::stuck)),
+        Err(error) => problems.push(Problem::stuck(format!(
+            "topics and settings do not follow: {error}"
+        ))),
     }
 
     match follow_groups(run, source, &report).await {
         Ok(of_groups) => problems.extend(of_groups),
-        Err(error) => problems.push(format!("groups do not follow: {error}")),
+        Err(error) => problems.push(Problem::stuck(format!("groups do not follow: {error}"))),
     }
     Ok(())
 }
 
-async fn follow_groups(run: &Run, source: &Client, report: &MirrorReport) -> Result<Vec<String>> {
+async fn follow_groups(run: &Run, source: &Client, report: &MirrorReport) -> Result<Vec<Problem>> {
     let Run { target, name, .. } = run;
     let mut written = run.status.written(name);
     let mut groups = groups::read(source, &report.read_only()).await?;
     groups::add_deleted(source, &mut groups, &written).await?;
+    let mut problems = Vec::from_iter(groups.failures.iter().cloned().map(Problem::stuck));
     if groups.offsets.is_empty() {
-        return Ok(groups.failures);
+        return Ok(problems);
     }
 
     // Topics and leaders are asked after the groups. The offsets of a deleted topic go with it, and
@@ -141,5 +148,6 @@ async fn follow_groups(run: &Run, source: &Client, report: &MirrorReport) -> Res
     let mut queues = Vec::from_iter(groups.queues);
     queues.retain(|id| groups.offsets.contains_key(id));
     let refused = groups::follow_settings(source, target, &queues).await?;
-    Ok([groups.failures, kept?, refused].concat())
+    problems.extend(kept?.into_iter().chain(refused).map(Problem::of_one_group));
+    Ok(problems)
 }

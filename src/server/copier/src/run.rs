@@ -6,7 +6,7 @@ use std::sync::Arc;
 use milena_broker::Broker;
 use milena_client::Client;
 use milena_mirror::protocol::Update;
-use milena_mirror::{FetchSize, LastKnown, Login, Mirror, Phase};
+use milena_mirror::{FetchSize, LastKnown, Login, Mirror, Phase, Problem};
 use milena_mirror_client::control;
 use milena_runtime::{Runtime, Shared};
 use milena_types::{Instant, TopicIdPartition};
@@ -53,7 +53,7 @@ impl Run {
         self.broker.snapshot_now().image.last_known(&self.name)
     }
 
-    pub fn set_problems(&self, problems: Vec<String>) {
+    pub fn set_problems(&self, problems: Vec<Problem>) {
         if self.goes_on() {
             self.status.set_problems(&self.name, problems);
         }

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use milena_broker::{MirrorStatus, Snapshot};
 use milena_metrics::{Metric, Report};
 use milena_mirror::{
-    BrokerReport, CopyError, Mirror, MirrorReport, PartitionReport, Phase, Progress, TopicReport,
+    BrokerReport, CopyError, Mirror, MirrorReport, PartitionReport, Phase, Problem, Progress,
+    TopicReport,
 };
 use milena_mirror_client::groups::Written;
 use milena_runtime::{Runtime, Shared};
@@ -44,7 +45,7 @@ pub(crate) struct StatusTable {
     pub node: NodeId,
     runtime: Runtime,
     partitions: Shared<BTreeMap<TopicIdPartition, Entry>>,
-    problems: Shared<BTreeMap<String, Vec<String>>>,
+    problems: Shared<BTreeMap<String, Vec<Problem>>>,
     written: Shared<BTreeMap<String, Written>>,
 }
 
@@ -97,13 +98,13 @@ impl StatusTable {
     }
 
     /// Replaces the problems of a mirror, and logs the new ones.
-    pub fn set_problems(&self, mirror: &str, problems: Vec<String>) {
+    pub fn set_problems(&self, mirror: &str, problems: Vec<Problem>) {
         let before = self
             .problems
             .with_now(|all| all.insert(mirror.to_owned(), problems.clone()));
         let before = before.unwrap_or_default();
         for problem in problems.iter().filter(|problem| !before.contains(problem)) {
-            tracing::warn!(mirror, "{problem}");
+            tracing::warn!(mirror, "{}", problem.text);
         }
     }
 
@@ -157,20 +158,22 @@ impl StatusTable {
             Phase::Following => self
                 .problems
                 .with_now(|all| all.get(name).cloned())
-                .unwrap_or_else(|| last_known.problems.clone()),
+                .unwrap_or_else(|| last_known.typed_problems()),
             Phase::CutOver => Vec::new(),
-            _ => last_known.problems.clone(),
+            _ => last_known.typed_problems(),
         };
         for topic in snapshot.image.unreadable_copies(name) {
-            problems.push(format!(
+            problems.push(Problem::stuck(format!(
                 "the stored state of the copy {} cannot be read, so it stays read-only",
                 topic.name
-            ));
+            )));
         }
 
+        let (problems, problem_kinds) = Problem::to_lists(problems);
         MirrorReport {
             mirror: mirror.clone(),
             problems,
+            problem_kinds,
             last_known: (*last_known).clone(),
             retired: snapshot.image.retired_copies(name).into_iter().collect(),
             acls: snapshot.image.mirror_acls(name).into_iter().collect(),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use milena_broker::Broker;
 use milena_client::Client;
 use milena_config::ServerConfig;
-use milena_mirror::{CopyError, FetchSize, Login, Phase};
+use milena_mirror::{CopyError, FetchSize, Phase, Problem, ProblemKind};
 use milena_runtime::{BoxFuture, Lane, Runtime, Shared};
 
 use crate::run::Run;
@@ -117,12 +117,18 @@ async fn work(run: Arc<Run>) {
                 return router::work(run, source).await;
             }
             Err(error) => {
-                let problem = format!("{} by broker {}: {error}", Login::UNUSABLE, run.status.node);
+                let text = format!(
+                    "the login cannot be used by broker {}: {error}",
+                    run.status.node
+                );
                 for leader in run.led_partitions(Phase::Following).values() {
                     run.status
-                        .set_error(leader, &CopyError::Unavailable(problem.clone()));
+                        .set_error(leader, &CopyError::Unavailable(text.clone()));
                 }
-                run.set_problems(vec![problem]);
+                run.set_problems(vec![Problem {
+                    kind: ProblemKind::Login,
+                    text,
+                }]);
             }
         }
         run.runtime.sleep(LOGIN_RETRY_DELAY).await;

@@ -14,8 +14,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
-use milena_mirror::{MirrorReport, Phase};
-use milena_mirror_client::groups::{is_about_one_group, ranges};
+use milena_mirror::{MirrorReport, Phase, ProblemKind};
+use milena_mirror_client::groups::ranges;
 use milena_mirror_client::topics::{self, Topics};
 use milena_mirror_client::{Result, control};
 use milena_runtime::BoxFuture;
@@ -175,10 +175,13 @@ impl Audit {
     /// The part that needs no source: what the brokers know.
     pub(crate) fn of_report(report: &MirrorReport, wave: Wave<'_>) -> Audit {
         let mut audit = Audit::default();
-        for problem in &report.problems {
+        for problem in report.typed_problems() {
             // A problem may belong to another wave. The audit finds this wave's problems at the source.
-            let is_minor = is_about_one_group(problem) || wave.is_some();
-            audit.add(if is_minor { Kind::Note } else { Kind::Stuck }, problem);
+            let is_minor = problem.kind == ProblemKind::OneGroup || wave.is_some();
+            audit.add(
+                if is_minor { Kind::Note } else { Kind::Stuck },
+                problem.text,
+            );
         }
         if report.mirror.phase == Phase::Restoring {
             audit.add(
@@ -244,7 +247,7 @@ impl Scope<'_> {
         self.report.phase_of(topic) == Phase::CutOver
     }
 
-    /// After its cut-over a topic has a life of its own, and a difference is only worth a note.
+    /// After its cut-over a topic takes its own writes, so a difference is only a note.
     fn unless_cut_over(&self, topic: &str, kind: Kind) -> Kind {
         if self.is_cut_over(topic) {
             Kind::Note
@@ -325,9 +328,14 @@ pub(crate) fn audit<'a>(
 
         // What the brokers say about a group is seconds old, and is looked at anew below.
         let mut audit = Audit::of_report(report, wave);
-        audit
-            .findings
-            .retain(|finding| !is_about_one_group(&finding.text));
+        for problem in report.typed_problems() {
+            if problem.kind == ProblemKind::OneGroup {
+                audit.findings.remove(&Finding {
+                    kind: Kind::Note,
+                    text: problem.text,
+                });
+            }
+        }
 
         for warning in patterns(pair.source, report).await?.warnings {
             audit.add(Kind::Note, warning);
