@@ -35,7 +35,7 @@ pub const CLOCK_SKEW_MAX_MS: i64 = 300_000;
 /// Without a schedule, a rehearsal is expected once in 30 days.
 const UNREHEARSED_MAX_MS: u64 = 30 * 24 * 3_600_000;
 
-/// The last word of a backup.
+/// What a backup last reported about itself.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct BackupStatus {
     /// Its store.
@@ -68,6 +68,8 @@ pub struct RehearsalStatus {
     pub passed_ms: Option<i64>,
     /// Why the last one has failed.
     pub problem: Option<String>,
+    /// The keys of some packs that could not be read. `None` from an earlier release.
+    pub damaged_packs: Option<Vec<String>>,
 }
 
 impl BackupStatus {

@@ -28,6 +28,14 @@ pub enum Error {
     /// The object with this key is not what was written.
     #[error("the object {0} is cut or changed")]
     Damaged(String),
+    /// A restore needs records that are in no sound pack.
+    #[error("{reason}")]
+    Gap {
+        /// A sentence that names the records and the damage.
+        reason: String,
+        /// An [`Error::Missing`] or an [`Error::Damaged`] for each pack that cannot be read.
+        damage: Vec<Error>,
+    },
 }
 
 pub(crate) type Result<T> = std::result::Result<T, Error>;
@@ -35,6 +43,15 @@ pub(crate) type Result<T> = std::result::Result<T, Error>;
 impl Error {
     pub(crate) fn is_retriable(&self) -> bool {
         matches!(self, Error::Unavailable(_) | Error::Unreadable { .. })
+    }
+
+    /// The keys of the missing and damaged objects that have caused this error.
+    pub(crate) fn damaged_keys(&self) -> Vec<String> {
+        match self {
+            Error::Missing(key) | Error::Damaged(key) => vec![key.clone()],
+            Error::Gap { damage, .. } => damage.iter().flat_map(Error::damaged_keys).collect(),
+            _ => Vec::new(),
+        }
     }
 
     pub(crate) fn is_damage(&self) -> bool {

@@ -30,15 +30,24 @@ pub(crate) async fn confirm(
     Ok(None)
 }
 
-/// The keys in the message of the last rehearsal.
+/// The keys of the packs that the last rehearsal has reported.
 pub(crate) fn named_in(status: &BackupStatus) -> Vec<String> {
-    let problem = status
-        .rehearsal
-        .as_ref()
-        .and_then(|last| last.problem.as_deref());
-    let words = problem.unwrap_or_default().split_whitespace();
-    words
-        .filter(|word| word.contains("/packs/"))
-        .map(str::to_owned)
-        .collect()
+    let Some(last) = &status.rehearsal else {
+        return Vec::new();
+    };
+    if let Some(keys) = &last.damaged_packs {
+        return keys.clone();
+    }
+
+    // An earlier release has stored the keys only inside its message.
+    let message = last.problem.as_deref().unwrap_or_default();
+    packs_among(message.split_whitespace().map(str::to_owned))
+}
+
+/// The keys of packs among `keys`. A few are enough, since one damaged pack causes a full copy.
+pub(crate) fn packs_among(keys: impl IntoIterator<Item = String>) -> Vec<String> {
+    const SUSPECTS_MAX: usize = 20;
+
+    let packs = keys.into_iter().filter(|key| key.contains("/packs/"));
+    packs.take(SUSPECTS_MAX).collect()
 }

@@ -4,8 +4,8 @@ use std::convert::Infallible;
 use std::path::Path;
 use std::time::Duration;
 
-use milena_backup::Archive;
 use milena_backup::rehearsal::{self, Rehearsal, Report};
+use milena_backup::{Archive, Error};
 use milena_client::Client;
 use milena_mirror_client::backups;
 use milena_runtime::{Runtime, Shared};
@@ -28,7 +28,9 @@ pub async fn rehearse(
     directory: Option<&Path>,
 ) -> Result<Report, Problem> {
     let result = async {
-        let scratch = Scratch::start(runtime, directory).await?;
+        let scratch = Scratch::start(runtime, directory)
+            .await
+            .map_err(Error::Refused)?;
         rehearsal.budget = Some(
             rehearsal
                 .budget
@@ -37,13 +39,13 @@ pub async fn rehearse(
         );
         let result = rehearsal::rehearse(&scratch.client, live, archive, &rehearsal).await;
         scratch.stop().await;
-        result.map_err(Problem::from)
+        result
     };
     let result = result.await;
 
     // An old moment, or one topic, says too little about the backup of today.
     if let Some(live) = live.filter(|_| rehearsal.at_ms.is_none() && rehearsal.topics.is_none()) {
-        match rehearsal::publish(live, archive, result.as_ref().err().cloned()).await {
+        match rehearsal::publish(live, archive, result.as_ref().err()).await {
             Ok(true) => {}
             Ok(false) => {
                 tracing::warn!("the cluster does not know the backup at {}", archive.url())
@@ -53,7 +55,7 @@ pub async fn rehearse(
             }
         }
     }
-    result
+    result.map_err(Problem::from)
 }
 
 /// Tells when a rehearsal last passed, whoever has run it. If one is due, the process that
@@ -109,7 +111,7 @@ pub(super) async fn keep_schedule(
             retry_at = runtime.clock.now().after(interval.min(RETRY_DELAY));
         }
 
-        // A backup that has passed none is as unproven as it is old.
+        // If no rehearsal has passed yet, the time counts from the start of the backup.
         if let Some(time_ms) = passed_ms.or(known.and_then(|known| known.since_ms)) {
             tell(time_ms);
         }

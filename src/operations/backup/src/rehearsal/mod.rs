@@ -12,7 +12,7 @@ use milena_runtime::BoxFuture;
 
 use self::reading::Comparison;
 use crate::archive::Archive;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::format::{CheckpointId, IDENTITY, Identity};
 use crate::restorer::{Purpose, Request, prepare, restore};
 use crate::suspects;
@@ -147,7 +147,7 @@ pub fn rehearse<'a>(
 pub fn publish<'a>(
     live: &'a Client,
     archive: &'a Archive,
-    mut problem: Option<String>,
+    failure: Option<&'a Error>,
 ) -> BoxFuture<'a, Result<bool>> {
     Box::pin(async move {
         let Some(known) = backups::find(live, archive.url()).await? else {
@@ -160,16 +160,21 @@ pub fn publish<'a>(
             (Ok(identity), None) => {
                 Some(identity.cluster_id) == live.describe_cluster().await?.cluster_id
             }
-            (Err(_), _) => problem.is_some(),
+            (Err(_), _) => failure.is_some(),
         };
         if !is_known {
             return Ok(false);
         }
 
+        let mut problem = failure.map(Error::to_string);
+        let mut damaged_packs =
+            suspects::packs_among(failure.map(Error::damaged_keys).unwrap_or_default());
+
         // A failure for another reason must not erase what is known.
         if let (Some(problem), Some(key)) = (&mut problem, suspects::named_in(&known).first())
-            && !problem.contains(key)
+            && !damaged_packs.contains(key)
         {
+            damaged_packs.push(key.clone());
             problem.push_str(&format!("; earlier, {key} could not be read"));
         }
 
@@ -180,6 +185,7 @@ pub fn publish<'a>(
             },
             backup: known.url,
             problem,
+            damaged_packs: Some(damaged_packs),
         };
         Publisher::new(live).publish_rehearsal(&status).await?;
         Ok(true)

@@ -11,7 +11,7 @@ use super::plan::{Plan, PlannedTopic, Purpose, Request};
 use super::schemas;
 use super::survey::{Depth, LogSurvey, Survey};
 use crate::archive::Archive;
-use crate::error::{Result, refuse};
+use crate::error::{Error, Result, refuse};
 use crate::format::{ChangeKind, SavedTopic, pack_keys};
 
 /// A record that expires within this time, or a tenth of its retention, counts as expired.
@@ -81,7 +81,7 @@ fn check_gaps(request: &Request, plan: &mut Plan) -> Result<()> {
         }
     }
 
-    let damage = &plan.survey.damage;
+    let damage = Vec::from_iter(plan.survey.damage.iter().map(Error::to_string));
     if plan.lost.is_empty() {
         plan.warnings.extend(
             damage
@@ -89,14 +89,18 @@ fn check_gaps(request: &Request, plan: &mut Plan) -> Result<()> {
                 .map(|damage| format!("{damage}, but is not needed")),
         );
     } else if request.skips_damage {
-        plan.warnings.extend_from_slice(damage);
+        plan.warnings.extend(damage);
         plan.state.has_whole_transactions = false;
     } else {
-        return refuse(format!(
+        let reason = format!(
             "the backup lacks {} ({}); --skip-damage restores the rest",
             listed(&plan.lost),
-            listed(damage)
-        ));
+            listed(&damage)
+        );
+        return Err(Error::Gap {
+            reason,
+            damage: plan.survey.damage.clone(),
+        });
     }
     Ok(())
 }

@@ -51,7 +51,7 @@ struct Reader<'a> {
     targets: BTreeMap<u64, Target>,
     progress: Progress,
     /// The packs that cannot be read. The gap in a log shows whether one of them was needed.
-    damage: Vec<String>,
+    damage: Vec<Error>,
 }
 
 /// `report` has all partitions of the plan. Returns the damage that has done no harm.
@@ -90,7 +90,7 @@ pub(super) async fn fill(
     reader
         .damage
         .retain(|damage| !plan.survey.damage.contains(damage));
-    Ok(reader.damage)
+    Ok(reader.damage.iter().map(Error::to_string).collect())
 }
 
 /// The partitions that need packs, and the batches for those that do not.
@@ -162,8 +162,7 @@ impl Reader<'_> {
     }
 
     fn take(&mut self, pack: Pack, load: &mut Load) -> Result<()> {
-        self.damage
-            .extend(pack.damage.map(|error| error.to_string()));
+        self.damage.extend(pack.damage);
         for (extent, batches) in pack.extents {
             let target = self
                 .targets
@@ -214,11 +213,15 @@ impl Target {
         piece.batches.push(batches);
     }
 
-    fn gap(&self, damage: &[String]) -> Error {
+    fn gap(&self, damage: &[Error]) -> Error {
         let gap = format!(
             "the backup lacks {} from offset {}; --skip-damage restores the rest",
             self.name, self.position
         );
-        Error::Refused([damage, &[gap]].concat().join("; "))
+        let sentences = Vec::from_iter(damage.iter().map(Error::to_string).chain([gap]));
+        Error::Gap {
+            reason: sentences.join("; "),
+            damage: damage.to_vec(),
+        }
     }
 }

@@ -12,7 +12,7 @@ use milena_mirror::follow::bridge;
 use milena_types::{Offset, Timestamp};
 
 use crate::archive::Archive;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::format::{Extent, SavedLog, retention_time};
 use crate::packs;
 
@@ -32,7 +32,7 @@ pub(crate) struct Survey {
     /// By the ids of the saved logs.
     pub(super) logs: BTreeMap<u64, LogSurvey>,
     /// The packs that are missing, cut or changed.
-    pub(super) damage: Vec<String>,
+    pub(super) damage: Vec<Error>,
 }
 
 #[derive(Default)]
@@ -95,9 +95,7 @@ impl Survey {
             if needed_bytes > 0 {
                 survey.packs.push((pack.key, needed_bytes));
             }
-            survey
-                .damage
-                .extend(pack.damage.map(|error| error.to_string()));
+            survey.damage.extend(pack.damage);
         }
 
         survey.logs = logs.with(std::mem::take).await;
