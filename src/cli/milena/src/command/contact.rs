@@ -1,6 +1,7 @@
 //! The first contact with a cluster. The client repeats a call until its time is up, which suits a
 //! service. A person who has mistyped an address should hear of it at once.
 
+use std::fmt;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -17,19 +18,47 @@ pub const PAUSE: Duration = Duration::from_millis(100);
 /// After this time, a command says what it is waiting for.
 pub const SILENCE_MAX: Duration = Duration::from_secs(3);
 
+/// Why a command has no client.
+pub enum ContactError {
+    /// A broker has refused the login or the certificate.
+    LoginRefused(Problem),
+    /// The settings are wrong, or no broker answers.
+    Other(Problem),
+}
+
+impl fmt::Display for ContactError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (ContactError::LoginRefused(problem) | ContactError::Other(problem)) = self;
+        f.write_str(problem)
+    }
+}
+
+impl From<Problem> for ContactError {
+    fn from(problem: Problem) -> ContactError {
+        ContactError::Other(problem)
+    }
+}
+
+impl From<ContactError> for Problem {
+    fn from(error: ContactError) -> Problem {
+        error.to_string()
+    }
+}
+
 /// Like [`reach`], with advice that names the options of `milena`.
-pub async fn establish(client: &Client, patience: Duration) -> Result<(), Problem> {
+pub async fn establish(client: &Client, patience: Duration) -> Result<(), ContactError> {
     reach(client, patience).await.map_err(|error| {
         let advice = match &error {
             ClientError::Rpc(RpcError::Authentication { .. }) => {
-                "check the settings of --profile or --command-config"
+                let advice = "check the settings of --profile or --command-config";
+                return ContactError::LoginRefused(format!("{error}; {advice}"));
             }
             ClientError::Rpc(RpcError::Disconnected { .. }) => {
                 "if the listener needs a login or TLS, give --profile or --command-config"
             }
             _ => "check the address of -b or of the profile, or start a broker with milena serve",
         };
-        format!("{error}; {advice}")
+        ContactError::Other(format!("{error}; {advice}"))
     })
 }
 

@@ -186,7 +186,7 @@ impl Bootstrap {
     async fn client_and_config(
         &self,
         runtime: &Runtime,
-    ) -> Result<(Client, ClientConfig), Problem> {
+    ) -> Result<(Client, ClientConfig), contact::ContactError> {
         let file = self.file.read(self.has_address())?;
         let config = file.client_config(ClientConfig {
             api_timeout: API_TIMEOUT,

@@ -1,5 +1,6 @@
 //! How a Job reaches the running cluster.
 
+use std::fmt::Display;
 use std::time::Duration;
 
 use milena_client::Client;
@@ -10,6 +11,7 @@ use milena_upkeep::quorum;
 use super::node::{CLIENT_FILE, write};
 use super::release::options;
 use crate::command::Bootstrap;
+use crate::command::contact::ContactError;
 
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// Longer than an election, and than the session of a broker that was killed.
@@ -23,7 +25,7 @@ pub struct Cluster {
 
 impl Cluster {
     /// Connects with the first of these client properties that work.
-    pub async fn connect(runtime: &Runtime, candidates: &[&str]) -> Result<Cluster, Problem> {
+    pub async fn connect(runtime: &Runtime, candidates: &[&str]) -> Result<Cluster, ContactError> {
         let mut problems = Vec::new();
         for properties in candidates {
             match Cluster::connect_with(runtime, properties).await {
@@ -31,7 +33,15 @@ impl Cluster {
                 Err(problem) => problems.push(problem),
             }
         }
-        Err(problems.join("; "))
+
+        let all = Vec::from_iter(problems.iter().map(ContactError::to_string)).join("; ");
+        if problems
+            .iter()
+            .any(|problem| matches!(problem, ContactError::LoginRefused(_)))
+        {
+            return Err(ContactError::LoginRefused(all));
+        }
+        Err(ContactError::Other(all))
     }
 
     /// Running nodes only warn of another id, but a new volume would get it, and could not join.
@@ -63,10 +73,10 @@ impl Cluster {
         Ok(brokers.iter().map(|broker| broker.id.get()).collect())
     }
 
-    async fn connect_with(runtime: &Runtime, properties: &str) -> Result<Cluster, Problem> {
+    async fn connect_with(runtime: &Runtime, properties: &str) -> Result<Cluster, ContactError> {
         write(CLIENT_FILE, properties)?;
         let bootstrap: Bootstrap = options(&["--command-config", CLIENT_FILE])?;
-        let client = bootstrap.client(runtime).await?;
+        let (client, _) = bootstrap.client_and_config(runtime).await?;
 
         quorum::describe(&client).await?;
         Ok(Cluster { client, bootstrap })
@@ -74,10 +84,10 @@ impl Cluster {
 }
 
 /// Repeats `step` for a while after its first failure, which may be due to an election.
-pub async fn patiently<T>(
+pub async fn patiently<T, E: Display>(
     runtime: &Runtime,
-    step: impl AsyncFn() -> Result<T, Problem>,
-) -> Result<T, Problem> {
+    step: impl AsyncFn() -> Result<T, E>,
+) -> Result<T, E> {
     let mut first_failure = None;
     loop {
         let problem = match Box::pin(step()).await {

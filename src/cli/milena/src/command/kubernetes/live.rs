@@ -41,6 +41,7 @@ pub struct Pod {
     pub is_ready: bool,
     pub is_stopping: bool,
     pub restarts: i32,
+    pub is_in_crash_loop: bool,
     /// What Kubernetes knows about why it is not ready.
     pub trouble: String,
     /// `None` in a pod of an earlier chart, which mounts a ConfigMap.
@@ -144,6 +145,7 @@ impl Pod {
             is_ready: entry(conditions, "type", "Ready")["status"] == "True" && !is_stopping,
             is_stopping,
             restarts: number(&status["restartCount"]),
+            is_in_crash_loop: status["state"]["waiting"]["reason"] == "CrashLoopBackOff",
             trouble: Vec::from_iter(lines).join(": "),
             properties: properties.map(|(server, client)| Properties { server, client }),
         }

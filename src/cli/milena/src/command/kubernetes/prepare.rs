@@ -20,6 +20,7 @@ use super::rollout::{self, Start};
 use super::volumes::Change;
 use super::{declared, node, state};
 use crate::command::cluster::features::upgrade_quorum;
+use crate::command::contact::ContactError;
 
 /// How long a pod may take to restart before it counts as down.
 const RESTART_MAX: Duration = Duration::from_secs(30);
@@ -215,9 +216,9 @@ fn check_same_cluster(running: &Shared, next: &Shared) -> Result<(), Problem> {
 }
 
 /// The next login may not work yet, and the running pods may have none, so both are tried.
-async fn connect(runtime: &Runtime, running: &[&Properties]) -> Result<Cluster, Problem> {
+async fn connect(runtime: &Runtime, running: &[&Properties]) -> Result<Cluster, ContactError> {
     if running.is_empty() {
-        return Err("no pod is ready".to_owned());
+        return Err(ContactError::Other("no pod is ready".to_owned()));
     }
 
     let next = variable(CLIENT_PROPERTIES)?;
@@ -233,8 +234,8 @@ async fn connect(runtime: &Runtime, running: &[&Properties]) -> Result<Cluster, 
 }
 
 /// Whether this Job has failed to log in as a node. A new pod could not join then.
-fn is_password_refused(running: &[&Properties], problem: &str) -> bool {
-    problem.contains("authentication failed")
+fn is_password_refused(running: &[&Properties], problem: &ContactError) -> bool {
+    matches!(problem, ContactError::LoginRefused(_))
         && running
             .iter()
             .all(|properties| properties.client.contains(node::PASSWORD_REFERENCE))

@@ -115,7 +115,7 @@ fn is_down(pod: &Pod) -> bool {
 }
 
 fn is_crashing(pod: &Pod) -> bool {
-    pod.restarts >= RESTARTS_MAX && pod.trouble.contains("CrashLoopBackOff")
+    pod.restarts >= RESTARTS_MAX && pod.is_in_crash_loop
 }
 
 #[cfg(test)]
