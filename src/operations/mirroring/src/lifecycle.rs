@@ -159,6 +159,14 @@ pub(crate) async fn follow_again(target: &Client, name: &str, report: &MirrorRep
 }
 
 /// Deletes the mirror. Before its cut-over, that needs `with_topics`, and deletes the copies.
+///
+/// # Rules
+///
+/// 1. **Only a topic that has never taken a client's write is deleted.** The list is made again after
+///    the pause, since a promotion may have come in between.
+/// 2. **No copy is deleted if one is protected.**
+/// 3. **The mirror is paused first, and deleted last.** After a crash in between it creates no copy
+///    again, and still lists the remaining ones for the next attempt.
 pub fn delete<'a>(
     target: &'a Client,
     name: &'a str,

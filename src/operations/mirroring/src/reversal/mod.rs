@@ -1,8 +1,31 @@
-//! Makes the old source of a mirror the copy. In this file the old source is the `target`.
+//! Turns a mirror around after its cut-over, so that the old site copies from the new one. The names
+//! are those of the reversed mirror: `target` is the old site, and `source` the new one. `forward` is
+//! the first mirror, which stays on the new site.
 //!
 //! The records of a topic beyond the cut-over, its tail, are saved in another topic and then cut off.
 //! Where what is left would not be the history of the new source, the topic is copied anew instead:
 //! compaction, for one, may have removed older records in favour of the tail.
+//!
+//! # Rules
+//!
+//! The command keeps no state, and may die between any two steps. It is then repeated from its start.
+//!
+//! 1. **The new site is only read.** So every attempt finds the same cut-over in `forward`, and gives
+//!    the topic for a tail the same name.
+//! 2. **Only an original loses records**: a topic with the id that `forward` has copied from. Another
+//!    topic of that name was created later, by an earlier attempt or by a client.
+//! 3. **A tail is saved only once its topic is read-only and fully replicated.** Otherwise a record
+//!    could be acknowledged after the saving, and be cut off unsaved.
+//! 4. **A tail is removed only after each saved record is acknowledged.** After a crash before that,
+//!    the topic is whole, and some records are saved twice. A stored order to cut proves that the
+//!    saving was complete, so the next attempt skips that partition.
+//! 5. **No tail is removed while a topic with a tail is protected or has a group's members.** These
+//!    checks cover all topics before the first one changes.
+//! 6. **A deleted topic needs no further step.** After a crash before its empty copy is created, the
+//!    mirror creates that copy as for any new topic. Only the old site's settings of it are lost.
+//! 7. **The mirror follows only when no log and no group is beyond the cut-over.** Until then it stays
+//!    in the phase `Reversing`, in which nothing is copied. A group that had read into a tail would
+//!    otherwise skip the records that take its place.
 
 mod save;
 
@@ -20,6 +43,7 @@ use milena_mirror::{
 use milena_mirror_client::groups::{self, Commit, Written};
 use milena_mirror_client::topics::{self, Topics};
 use milena_mirror_client::{Error, Result, acls, control};
+use milena_probe::always;
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, Isolation, Offset, TopicName, TopicPartition};
 
@@ -124,16 +148,7 @@ pub fn reverse<'a>(
             let factor = first.map_or(-1, |partition| partition.replicas.len() as i16);
             let own = &settled.topics[tail.topic.as_str()];
             let copy = &forward.topics[tail.topic.as_str()];
-
-            say(&format!(
-                "saving the tail of {} in {}",
-                tail.topic, tail.saved_in
-            ));
-            Box::pin(save::save(pair, tail, factor, own, copy)).await?;
-            match tail.replaced_because {
-                Some(_) => replace(pair, &tail.topic, factor, copy).await?,
-                None => control::send(target, name, truncation(own, copy)).await?,
-            }
+            Box::pin(remove_tail(pair, tail, factor, own, copy, say)).await?;
         }
 
         let mut present = target.list_topics().await?.topics;
@@ -143,7 +158,7 @@ pub fn reverse<'a>(
             .until(target, name, &unready)
             .await?;
 
-        // A group that has read into a tail would skip the records that take its place.
+        // Groups that have read into a tail go back to the end of the log (rule 7).
         let own = groups::read(target, &ready.with_all_groups()).await?;
         let logs = groups::ranges(&ready, |reported| Some(reported.end));
         let kept = groups::write(target, &own, &logs, Commit::Changed, &mut Written::new()).await?;
@@ -154,6 +169,40 @@ pub fn reverse<'a>(
         control::enter(target, name, Phase::Following).await?;
         Ok(reversal)
     })
+}
+
+/// Saves a tail and removes it. `own` is its topic on the old site, and `copy` that on the new site.
+async fn remove_tail(
+    pair: Pair<'_>,
+    tail: &Tail,
+    factor: i16,
+    own: &TopicReport,
+    copy: &TopicReport,
+    say: Say<'_>,
+) -> Result<()> {
+    let Pair { name, target, .. } = pair;
+    let topic = &tail.topic;
+    always!(is_settled(own), "rule 3: {topic} takes no more records");
+
+    say(&format!("saving the tail of {topic} in {}", tail.saved_in));
+    Box::pin(save::save(pair, tail, factor, own, copy, say)).await?;
+
+    // Saving can take hours, and a topic is deleted by its name. Meanwhile a second command may have
+    // finished the reversal, and the name may belong to a topic with new records (rule 2).
+    let changed = |report: &MirrorReport| {
+        let present = report.topics.get(topic.as_str());
+        let is_original = present.is_some_and(|present| present.id == copy.origin.source_id);
+        (!is_original || report.mirror.phase != Phase::Reversing)
+            .then(|| format!("another command has changed topic {topic}; repeat this one"))
+    };
+    Retry::new(target.runtime(), SETTLE_TIMEOUT, say)
+        .until(target, name, &changed)
+        .await?;
+
+    match tail.replaced_because {
+        Some(_) => replace(pair, topic, factor, copy).await,
+        None => control::send(target, name, truncation(own, copy)).await,
+    }
 }
 
 /// Also returns the options of the reversed mirror.
@@ -364,7 +413,8 @@ async fn begin(
         control::send(target, name, Command::Create(Box::new(mirror), login)).await?;
     }
 
-    // A revocation on the other side must come back, but not for applications that never moved.
+    // The mirror takes over the ACLs of single mirrored topics, so that a revocation on the new site
+    // applies here too. Broader ACLs may serve applications that never moved, and are left alone.
     let mut owned = Vec::new();
     if forward.mirror.options.acls {
         for acl in target.describe_acls(&AclFilter::ANY).await? {
@@ -416,16 +466,19 @@ async fn originals(target: &Client, forward: &MirrorReport) -> Result<Topics> {
     Ok(topics)
 }
 
-/// A leader reports a partition only once it refuses writes.
-fn first_unsettled(report: &MirrorReport, originals: &Topics) -> Option<String> {
-    let is_settled = |reported: &Option<PartitionReport>| {
+/// Whether a topic is read-only and replicated. A leader reports a partition only once it refuses writes.
+fn is_settled(topic: &TopicReport) -> bool {
+    topic.partitions.iter().all(|reported| {
         reported
             .as_ref()
             .is_some_and(|reported| reported.committed == reported.end)
-    };
+    })
+}
+
+fn first_unsettled(report: &MirrorReport, originals: &Topics) -> Option<String> {
     let topic = originals.keys().find(|topic| {
         let copy = report.topics.get(topic.as_str());
-        !copy.is_some_and(|copy| copy.partitions.iter().all(is_settled))
+        !copy.is_some_and(is_settled)
     })?;
     Some(format!("topic {topic} is not read-only and replicated yet"))
 }
@@ -472,7 +525,7 @@ fn truncation(own: &TopicReport, forward: &TopicReport) -> Command {
     Command::Truncate(own.id.clone(), ends)
 }
 
-/// What a partition needs before it can follow. Its topic gets the last of these that one needs.
+/// What a partition needs before it can follow. A topic takes the greatest need of its partitions.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Need {
     Nothing,

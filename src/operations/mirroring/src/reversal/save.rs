@@ -1,6 +1,7 @@
 //! Saves the records that a reversal removes.
 
 use std::ops::Range;
+use std::time::Duration;
 
 use milena_client::{
     Bytes, Client, FetchOptions, Header, NewTopic, ProduceError, Producer, ProducerConfig,
@@ -12,7 +13,7 @@ use milena_types::{Isolation, Offset, PartitionIndex, TopicPartition};
 
 use super::{Tail, create};
 use crate::batches::{first_difference, is_compacted, readable};
-use crate::pair::Pair;
+use crate::pair::{Pair, Retry, Say};
 
 /// The headers of a saved record: its old offset, and that its transaction may have been open.
 const OFFSET_HEADER: &str = "milena.offset";
@@ -21,6 +22,9 @@ const UNDECIDED_HEADER: &str = "milena.undecided";
 /// The largest record that can be saved.
 const RECORD_BYTES_MAX: usize = 64 << 20;
 
+/// The saving fails if no fetch advances for this long.
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// After an interruption this saves records a second time, with the same header.
 pub(super) async fn save(
     pair: Pair<'_>,
@@ -28,6 +32,7 @@ pub(super) async fn save(
     factor: i16,
     own: &TopicReport,
     forward: &TopicReport,
+    say: Say<'_>,
 ) -> Result<()> {
     let mut topic = NewTopic::new(tail.saved_in.as_str(), own.partitions.len() as i32, factor);
     for (key, value) in [
@@ -67,7 +72,7 @@ pub(super) async fn save(
         };
 
         for range in [all.start..shared.start, shared.end..all.end] {
-            save_range(pair.target, &producer, tail, &partition, range).await?;
+            save_range(pair.target, &producer, tail, &partition, range, say).await?;
         }
     }
     producer.close().await;
@@ -107,6 +112,7 @@ async fn save_range(
     tail: &Tail,
     partition: &TopicPartition,
     range: Range<Offset>,
+    say: Say<'_>,
 ) -> Result<()> {
     let not_saved =
         |error: ProduceError| Error::Refused(format!("cannot write {}: {error}", tail.saved_in));
@@ -115,6 +121,7 @@ async fn save_range(
         .end;
 
     let mut next = range.start;
+    let mut retry = Retry::new(client.runtime(), STALL_TIMEOUT, say);
     while next < range.end {
         let isolation = if next < stable {
             Isolation::ReadCommitted
@@ -128,6 +135,12 @@ async fn save_range(
         let fetched = client
             .fetch(&partition.topic, partition.partition, next, &options)
             .await?;
+        if fetched.next_offset <= next {
+            let reason =
+                format!("{partition} cannot be read from offset {next}, so it keeps its tail");
+            retry.after(Error::Refused(reason)).await?;
+            continue;
+        }
         next = fetched.next_offset;
 
         let mut deliveries = Vec::new();
@@ -140,6 +153,7 @@ async fn save_range(
         for delivery in deliveries {
             delivery.await.map_err(not_saved)?;
         }
+        retry = Retry::new(client.runtime(), STALL_TIMEOUT, say);
     }
     Ok(())
 }
