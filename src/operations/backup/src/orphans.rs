@@ -2,6 +2,15 @@
 //!
 //! An object may be the only copy of its records, so one is removed only on evidence. Clusters can
 //! share a store, and a restored topic reads the objects of a topic that its cluster never had.
+//!
+//! # Rules
+//!
+//! 1. **The store is listed before the metadata is read.** In the other order, a segment that is
+//!    uploaded in between would look like an orphan.
+//! 2. **An object goes only if the metadata says that its segment was deleted**, or if the user asks
+//!    for the unrecorded objects of this cluster's topics. Only a [`Survey`] can name objects.
+//! 3. **Manifests go first.** After a crash, no restore takes a half deleted segment for a whole one,
+//!    and the next survey finds the rest.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,4 +1,15 @@
 //! Decides when series expire, and deletes them. No other series refers to their objects.
+//!
+//! # Rules
+//!
+//! 1. **The series of the last checkpoint never expires.** Older ones expire only when it covers the
+//!    whole retention, and the store was just seen to have its packs.
+//! 2. **Nothing expires while the store may have the last copy** of something that the cluster has
+//!    not deleted (`must_wait`).
+//! 3. **A jump of the clock does not count as age** (`is_due`).
+//! 4. **The head drops a series before its first object is deleted.** After a crash, readers ignore
+//!    the rest of that series, and the next writer deletes it. Only a full store may force the other
+//!    order. A crash then leaves expired checkpoints that are listed, and reported as damaged.
 
 use std::time::Duration;
 

@@ -144,6 +144,11 @@ impl<'a> Session<'a> {
                 return self.save(cut).await.map(Some);
             }
 
+            always!(
+                self.head.last.map(|last| last.series) == Some(self.current.number),
+                "expiry keeps the series of the last checkpoint"
+            );
+
             // Readers learn that the series are gone before the first object is.
             let head = Head {
                 first_series: self.current.number,
