@@ -78,6 +78,13 @@ impl Api {
         Ok(items(&list["items"]).to_vec())
     }
 
+    /// Fails if the server would refuse `object` for anything but its name, and changes nothing.
+    pub async fn check_create(&self, kind: Kind, object: Value) -> Result<(), Problem> {
+        self.write(Method::POST, kind, "?dryRun=All", object).await
+    }
+
+    /// Creates an object, unless one of its name exists: an attempt whose answer was lost may have
+    /// created it.
     pub async fn create(&self, kind: Kind, object: Value) -> Result<(), Problem> {
         self.write(Method::POST, kind, "?fieldManager=milena", object)
             .await
@@ -171,7 +178,12 @@ impl Api {
                         return Ok(None);
                     }
 
-                    reason = format!("{status}: {}", text(&answer.unwrap_or_default()["message"]));
+                    let answer = answer.unwrap_or_default();
+                    if method == Method::POST && answer["reason"] == "AlreadyExists" {
+                        return Ok(Some(answer));
+                    }
+
+                    reason = format!("{status}: {}", text(&answer["message"]));
                     if status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS {
                         break;
                     }

@@ -1,4 +1,13 @@
 //! Changes the size and the class of volumes, which Kubernetes forbids in a StatefulSet.
+//!
+//! # Rules
+//!
+//! 1. **Growing claims and the new StatefulSet are tried as dry runs before the first change.** A
+//!    webhook that refuses the new StatefulSet would otherwise leave the release without one.
+//! 2. **A StatefulSet is deleted without its pods and claims.** After a crash before the new one
+//!    exists, the nodes go on running, and Helm creates it in the next upgrade.
+//! 3. **If the new StatefulSet is refused all the same, the old one is created again.**
+//! 4. **Only a claim without a volume is deleted.** It is read again just before.
 
 use milena_terminal::{Problem, output};
 use serde_json::{Value, json};
@@ -70,6 +79,12 @@ impl<'a> Change<'a> {
                 ));
             }
         }
+
+        if change.has_new_template {
+            let old = api.require(STATEFUL_SET, &group.name).await?;
+            api.check_create(STATEFUL_SET, with_new_template(&old, group))
+                .await?;
+        }
         Ok(change)
     }
 
@@ -97,35 +112,45 @@ impl<'a> Change<'a> {
     /// Replaces the StatefulSet by one with the new template of claims, which adopts the pods. Helm
     /// could create it too, but without the partition, and not at all if the upgrade fails.
     async fn replace_template(&self, api: &Api) -> Result<(), Problem> {
-        let Group {
-            name,
-            size,
-            class_name,
-            ..
-        } = self.group;
+        let name = &self.group.name;
         let old = api.require(STATEFUL_SET, name).await?;
-        let metadata = &old["metadata"];
-
-        let mut spec = old["spec"].clone();
-        let claim = &mut spec["volumeClaimTemplates"][0]["spec"];
-        claim["resources"]["requests"]["storage"] = json!(size);
-        claim["storageClassName"] = json!((!class_name.is_empty()).then_some(class_name));
-        let new = json!({
-            "metadata": {
-                "name": name,
-                "labels": metadata["labels"],
-                "annotations": metadata["annotations"],
-            },
-            "spec": spec,
-        });
 
         api.delete_without_pods(STATEFUL_SET, name).await?;
-        api.create(STATEFUL_SET, new).await?;
+        let created = api
+            .create(STATEFUL_SET, with_new_template(&old, self.group))
+            .await;
+        if let Err(problem) = &created {
+            let restored = api.create(STATEFUL_SET, copy_of(&old)).await;
+            restored.map_err(|further| format!("{problem}; {name} stays deleted: {further}"))?;
+        }
 
         // Helm may only change the fields that it owns.
-        let owners = json!({ "metadata": { "managedFields": metadata["managedFields"] } });
-        api.patch(STATEFUL_SET, name, owners).await
+        let owners = json!({ "metadata": { "managedFields": old["metadata"]["managedFields"] } });
+        let patched = api.patch(STATEFUL_SET, name, owners).await;
+        created.and(patched)
     }
+}
+
+/// A StatefulSet without the fields that the server sets.
+fn copy_of(set: &Value) -> Value {
+    let metadata = &set["metadata"];
+    json!({
+        "metadata": {
+            "name": metadata["name"],
+            "labels": metadata["labels"],
+            "annotations": metadata["annotations"],
+        },
+        "spec": set["spec"],
+    })
+}
+
+fn with_new_template(old: &Value, group: &Group) -> Value {
+    let class_name = &group.class_name;
+    let mut new = copy_of(old);
+    let claim = &mut new["spec"]["volumeClaimTemplates"][0]["spec"];
+    claim["resources"]["requests"]["storage"] = json!(group.size);
+    claim["storageClassName"] = json!((!class_name.is_empty()).then_some(class_name));
+    new
 }
 
 fn request(group: &Group) -> Value {
