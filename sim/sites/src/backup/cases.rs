@@ -519,13 +519,31 @@ fn a_full_store_gets_room_from_what_has_expired() {
 }
 
 #[test]
+fn one_refused_write_does_not_give_the_head_revisions() {
+    run(async |lab| {
+        save(lab).await;
+        let head = || lab.bucket().contents(&format!("{PREFIX}head")).unwrap();
+        let before = head();
+
+        let policy = Policy {
+            denies_head_once: true,
+            ..Policy::default()
+        };
+        write_from(lab, &lab.context.users, policy, 3_600, Mode::Once)
+            .await
+            .unwrap();
+        assert_ne!(head(), before);
+    });
+}
+
+#[test]
 fn a_store_that_only_takes_new_objects_has_one_writer_after_the_other() {
     run(async |lab| {
         let users = &lab.context.users;
         let policy = Policy {
             denies_deleting: true,
             denies_overwriting: true,
-            quota_bytes: None,
+            ..Policy::default()
         };
         write_from(lab, users, policy, 5, Mode::Once).await.unwrap();
 

@@ -71,7 +71,7 @@ async fn story(context: Context, args: Backup) {
     let policy = Policy {
         denies_deleting: context.draw(4) == 0,
         denies_overwriting: context.draw(4) == 0,
-        quota_bytes: None,
+        ..Policy::default()
     };
     let lab = &Lab::start(context, policy);
     let Lab {

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use milena_client::Bytes;
 use milena_runtime::{
@@ -13,12 +14,15 @@ use milena_runtime::{
 pub struct Policy {
     pub denies_deleting: bool,
     pub denies_overwriting: bool,
+    /// The first write of the head is refused, as while a policy changes.
+    pub denies_head_once: bool,
     pub quota_bytes: Option<u64>,
 }
 
 struct Guarded<T: ?Sized> {
     inner: Arc<T>,
     policy: Policy,
+    has_denied_head: AtomicBool,
 }
 
 impl Policy {
@@ -28,6 +32,7 @@ impl Policy {
         runtime.objects = Arc::new(Guarded {
             inner: runtime.objects,
             policy: self,
+            has_denied_head: AtomicBool::new(false),
         });
         runtime
     }
@@ -38,6 +43,7 @@ impl ObjectStores for Guarded<dyn ObjectStores> {
         Ok(Arc::new(Guarded {
             inner: self.inner.open(location)?,
             policy: self.policy,
+            has_denied_head: AtomicBool::new(false),
         }))
     }
 }
@@ -45,6 +51,12 @@ impl ObjectStores for Guarded<dyn ObjectStores> {
 impl ObjectStore for Guarded<dyn ObjectStore> {
     fn put<'a>(&'a self, key: &'a str, content: Bytes) -> BoxFuture<'a, StoreResult<()>> {
         Box::pin(async move {
+            if self.policy.denies_head_once
+                && key == "head"
+                && !self.has_denied_head.swap(true, Ordering::Relaxed)
+            {
+                return refuse("AccessDenied");
+            }
             if self.policy.denies_overwriting {
                 match self.inner.get(key, None).await {
                     Ok(_) => return refuse("AccessDenied"),
