@@ -9,10 +9,12 @@ use std::ops::Range;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, UNIX_EPOCH};
 
 use bytes::{Buf, Bytes};
 use milena_probe::always;
 use milena_runtime::{BoxFuture, File};
+use milena_types::Timestamp;
 use rustix::buffer::spare_capacity;
 use rustix::io::{Errno, pread, pwritev, retry_on_intr};
 
@@ -357,6 +359,28 @@ impl File for HostFile {
 
             let metadata = metadata.map_err(|error| self.0.failed("look at", error))?;
             Ok(metadata.len())
+        })
+    }
+
+    fn modified<'a>(&'a self) -> BoxFuture<'a, io::Result<Option<Timestamp>>> {
+        Box::pin(async move {
+            let opened = self.0.clone();
+            let look = move || opened.file().metadata()?.modified();
+            let modified = self.0.disk.reads.run(look).await;
+            let modified = modified.map_err(|error| self.0.failed("look at", error))?;
+
+            let since_epoch = modified.duration_since(UNIX_EPOCH).ok();
+            Ok(since_epoch.map(|time| Timestamp(time.as_millis() as i64)))
+        })
+    }
+
+    fn set_modified<'a>(&'a self, time: Timestamp) -> BoxFuture<'a, io::Result<()>> {
+        Box::pin(async move {
+            let opened = self.0.clone();
+            let time = UNIX_EPOCH + Duration::from_millis(time.get().max(0).unsigned_abs());
+            let set = move || opened.file().set_modified(time);
+            let result = self.0.disk.jobs.run(set).await;
+            result.map_err(|error| self.0.failed("set the time of", error))
         })
     }
 

@@ -8,6 +8,7 @@ use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use milena_types::Timestamp;
 
 use crate::io::Result;
 use crate::{BoxFuture, PathRules};
@@ -172,6 +173,14 @@ pub trait File: Send + Sync + Any + fmt::Debug {
     fn set_len<'a>(&'a self, len: u64) -> BoxFuture<'a, Result<()>>;
     /// The current length.
     fn len<'a>(&'a self) -> BoxFuture<'a, Result<u64>>;
+    /// When the file was last changed; `None` if the disk does not keep that.
+    fn modified<'a>(&'a self) -> BoxFuture<'a, Result<Option<Timestamp>>> {
+        Box::pin(async { Ok(None) })
+    }
+    /// Sets what [`File::modified`] returns until the next change.
+    fn set_modified<'a>(&'a self, _time: Timestamp) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async { Ok(()) })
+    }
     /// A hint that `range` will not change again, so that the disk may write it now. Only a sync
     /// makes it durable, or reports that it could not be written.
     fn start_write_back(&self, _range: Range<u64>) {}
