@@ -29,6 +29,7 @@ mod parse;
 mod print;
 mod quote;
 mod re2;
+mod re2_syntax;
 mod replacement;
 mod tree;
 

@@ -6,18 +6,7 @@ use regex_automata::meta;
 use regex_automata::util::syntax;
 
 use super::quote::expand_quotes;
-
-/// The Unicode classes that can match in topic names, which are ASCII.
-const CLASSES: [(&str, &str); 8] = [
-    ("L", "A-Za-z"),
-    ("{L}", "A-Za-z"),
-    ("{Latin}", "A-Za-z"),
-    ("{Lu}", "A-Z"),
-    ("{Ll}", "a-z"),
-    ("N", "0-9"),
-    ("{N}", "0-9"),
-    ("{Nd}", "0-9"),
-];
+use super::re2_syntax::{Alphabet, translate};
 
 /// Why a pattern is refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +27,7 @@ impl Re2 {
     /// # Errors
     /// If the pattern is invalid or too large.
     pub fn new(source: &str, bytes_max: usize) -> Result<Re2, Re2Error> {
-        let source = expand_quotes(source);
+        let source = translated(source, Alphabet::Unicode)?;
 
         // No limit covers the case folding of Unicode classes, so case is ignored for ASCII only.
         let ignores_case = flags(&source).any(|flag| flag == 'i');
@@ -51,8 +40,8 @@ impl Re2 {
     /// # Errors
     /// As [`Re2::new`].
     pub fn for_ascii(source: &str, bytes_max: usize) -> Result<Re2, Re2Error> {
-        let source = translated(&expand_quotes(source));
-        let syntax = syntax::Config::new().unicode(false).octal(true);
+        let source = translated(source, Alphabet::Ascii)?;
+        let syntax = syntax::Config::new().unicode(false);
         Re2::compile(&source, syntax, bytes_max)
     }
 
@@ -75,7 +64,7 @@ impl Re2 {
             .utf8_empty(false);
         let mut builder = meta::Builder::new();
         builder.configure(config);
-        builder.syntax(syntax.utf8(false));
+        builder.syntax(syntax.utf8(false).octal(true));
         let build = |source: &str| builder.build(source).map_err(|error| explain(&error));
 
         // `a)(b` would be valid between the anchors.
@@ -108,28 +97,7 @@ fn flags(source: &str) -> impl Iterator<Item = char> {
     })
 }
 
-/// Rewrites what RE2 has and `regex-automata` lacks without Unicode: `\pL`, and the hyphen in
-/// `[\w-.]`.
-fn translated(mut rest: &str) -> String {
-    let mut result = String::new();
-    while let Some((before, after)) = rest.split_once('\\')
-        && let Some(letter) = after.chars().next()
-    {
-        result += before;
-        rest = &after[letter.len_utf8()..];
-
-        let known_class = CLASSES.iter().find(|(name, _)| rest.starts_with(name));
-        match (letter, known_class) {
-            ('p' | 'P', Some((name, class))) => {
-                result.extend([if letter == 'p' { "[" } else { "[^" }, class, "]"]);
-                rest = &rest[name.len()..];
-            }
-            ('d' | 's' | 'w' | 'D' | 'S' | 'W', _) if rest.starts_with('-') => {
-                result.extend(['\\', letter, '\\'])
-            }
-            _ => result.extend(['\\', letter]),
-        }
-    }
-
-    result + rest
+fn translated(source: &str, alphabet: Alphabet) -> Result<String, Re2Error> {
+    translate(&expand_quotes(source), alphabet)
+        .map_err(|reason| Re2Error::Invalid(reason.to_owned()))
 }
