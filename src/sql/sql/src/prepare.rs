@@ -198,7 +198,7 @@ async fn writer(services: &dyn Services, source: &Source, part: &Part) -> Result
     if let Some(found) = registered(services, source, part).await? {
         if part.encoding.schema_id.is_some() {
             check_fields(part, &found)?;
-            return Writer::new(part, Some(found));
+            return Ok(Writer::new(part, Some(found))?);
         }
 
         let (_, schema) = &found;
@@ -208,7 +208,7 @@ async fn writer(services: &dyn Services, source: &Source, part: &Part) -> Result
             NameCase::Upper,
         );
         if registered_type.is_ok_and(|ty| ty == part.ty()) {
-            return Writer::new(part, Some(found));
+            return Ok(Writer::new(part, Some(found))?);
         }
     }
 
