@@ -25,7 +25,7 @@ impl Identity {
         let settings = S3
             .settings(&Options::new(), &environment)
             .map_err(invalid)?;
-        logins::check(S3.logins, &settings, &environment).map_err(invalid)?;
+        logins::check(logins::AWS, &settings, &environment).map_err(invalid)?;
 
         install_cryptography();
         let store = s3_builder("unused", &settings.all, ClientOptions::new())

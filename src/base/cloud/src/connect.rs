@@ -66,10 +66,10 @@ pub(super) fn connect(location: &StoreLocation) -> StoreResult<(Clients, ErrorCo
         secrets: Vec::new(),
     };
 
-    let (cloud, build, rest) = match location.url.split_once("://") {
-        Some(("s3", rest)) => (&S3, build_s3 as Build, rest),
-        Some(("gs", rest)) => (&GOOGLE, build_google as Build, rest),
-        Some(("az", rest)) => (&AZURE, build_azure as Build, rest),
+    let (cloud, known_logins, build, rest) = match location.url.split_once("://") {
+        Some(("s3", rest)) => (&S3, logins::AWS, build_s3 as Build, rest),
+        Some(("gs", rest)) => (&GOOGLE, logins::GOOGLE, build_google as Build, rest),
+        Some(("az", rest)) => (&AZURE, logins::AZURE, build_azure as Build, rest),
         Some(("file", directory)) => {
             let clients = open_directory(directory, &location.options)
                 .map_err(|reason| context.error(StoreErrorKind::Invalid, &reason))?;
@@ -94,7 +94,7 @@ pub(super) fn connect(location: &StoreLocation) -> StoreResult<(Clients, ErrorCo
         .check_requests_can_be_built(&settings.all)
         .map_err(invalid)?;
     conflicts::check(&settings, &environment, bucket, prefix.as_ref()).map_err(invalid)?;
-    logins::check(cloud.logins, &settings, &environment).map_err(invalid)?;
+    logins::check(known_logins, &settings, &environment).map_err(invalid)?;
     context.secrets = cloud.secrets(&settings.all);
 
     install_cryptography();

@@ -261,16 +261,21 @@ fn check_azure_machine(environment: &Environment) -> Result<(), String> {
 /// These tests build no client, so they cannot send a request.
 #[cfg(test)]
 mod tests {
-    use super::{check, has_default_login};
+    use super::{Login, check, has_default_login};
     use crate::options::tests::pairs;
-    use crate::options::{AZURE, Cloud, GOOGLE, S3};
+    use crate::options::{self, Cloud};
+
+    type Provider = (Cloud, &'static [Login]);
+    const S3: Provider = (options::S3, super::AWS);
+    const GOOGLE: Provider = (options::GOOGLE, super::GOOGLE);
+    const AZURE: Provider = (options::AZURE, super::AZURE);
 
     const KEYS: &str = "AWS_ACCESS_KEY_ID=dummy AWS_SECRET_ACCESS_KEY=dummy";
 
-    fn checked(cloud: &Cloud, options: &str, variables: &str) -> Result<(), String> {
+    fn checked((cloud, logins): &Provider, options: &str, variables: &str) -> Result<(), String> {
         let environment = pairs(variables);
         let settings = cloud.settings(&pairs(options), &environment)?;
-        check(cloud.logins, &settings, &environment)
+        check(logins, &settings, &environment)
     }
 
     #[test]

@@ -7,8 +7,6 @@ use object_store::aws::AmazonS3ConfigKey;
 use object_store::azure::AzureConfigKey;
 use object_store::gcp::GoogleConfigKey;
 
-use crate::logins::{self, Login};
-
 /// Options by the names that `object_store` gives them, without its aliases.
 pub(super) type Options = BTreeMap<String, String>;
 
@@ -21,7 +19,6 @@ pub(super) struct Cloud {
     variables: &'static str,
     /// Variables of the cloud's own tools that are not named after their option, with that option.
     other_variables: &'static [(&'static str, &'static str)],
-    pub(super) logins: &'static [Login],
     /// The options that hold credentials, or choose where they come from.
     credentials: &'static [&'static str],
     endpoints: &'static [&'static str],
@@ -32,7 +29,6 @@ pub(super) struct Cloud {
 pub(super) const S3: Cloud = Cloud {
     variables: "AWS_",
     other_variables: &[("AWS_EC2_METADATA_SERVICE_ENDPOINT", "aws_metadata_endpoint")],
-    logins: logins::AWS,
     credentials: &[
         "aws_access_key_id",
         "aws_secret_access_key",
@@ -46,7 +42,6 @@ pub(super) const S3: Cloud = Cloud {
 pub(super) const GOOGLE: Cloud = Cloud {
     variables: "GOOGLE_",
     other_variables: &[],
-    logins: logins::GOOGLE,
     credentials: &[
         "google_application_credentials",
         "google_bearer_token",
@@ -60,7 +55,6 @@ pub(super) const GOOGLE: Cloud = Cloud {
 pub(super) const AZURE: Cloud = Cloud {
     variables: "AZURE_",
     other_variables: &[("IDENTITY_ENDPOINT", "azure_msi_endpoint")],
-    logins: logins::AZURE,
     credentials: &[
         "azure_federated_token_file",
         "azure_storage_account_key",
