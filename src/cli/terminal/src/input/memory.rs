@@ -12,6 +12,8 @@ use milena_config::{Origin, Setting};
 
 const LOGGER: &str = "milena::input::memory";
 
+const REQUEST_SIZE: &str = "socket.request.max.bytes";
+
 const MIB: u64 = 1 << 20;
 /// No budget falls below this: it must hold several batches of the default size.
 const BUDGET_MIN: u64 = 4 * MIB;
@@ -28,7 +30,7 @@ pub struct Budget {
 /// The budgets of a node. Together they take less than half of the limit.
 pub const NODE: &[Budget] = &[
     Budget {
-        key: "socket.request.max.bytes",
+        key: REQUEST_SIZE,
         default: 100 * MIB,
         divisor: 4,
         must_hold: &[("message.max.bytes", 2)],
@@ -37,7 +39,7 @@ pub const NODE: &[Budget] = &[
         key: "queued.max.request.bytes",
         default: 256 * MIB,
         divisor: 4,
-        must_hold: &[("socket.request.max.bytes", 1), ("message.max.bytes", 2)],
+        must_hold: &[(REQUEST_SIZE, 1), ("message.max.bytes", 2)],
     },
     Budget {
         key: "log.cleaner.dedupe.buffer.size",
@@ -83,7 +85,14 @@ pub fn fit_to_limit(budgets: &[Budget], settings: &mut Vec<Setting>) {
 
     for setting in lowered(budgets, settings, limit) {
         let Setting { key, value, .. } = &setting;
-        tracing::info!(target: LOGGER, "the memory limit of {limit} bytes lowers {key} to {value}");
+        let message = format!("the memory limit of {limit} bytes lowers {key} to {value}");
+        if key == REQUEST_SIZE {
+            // The other budgets only make work wait. This one refuses requests that Kafka takes.
+            tracing::warn!(target: LOGGER, "{message}; set it if clients send larger requests");
+        } else {
+            tracing::info!(target: LOGGER, "{message}");
+        }
+
         // Later settings win, also under another spelling of the key.
         settings.insert(0, setting);
     }
@@ -117,21 +126,36 @@ fn limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
     for line in read(Path::new("/proc/self/cgroup"))?.lines() {
         let (_, rest) = line.split_once(':')?;
         let (controllers, group) = rest.split_once(':')?;
-        let (root, file) = if controllers.is_empty() {
-            ("/sys/fs/cgroup", "memory.max")
+        let (root, files) = if controllers.is_empty() {
+            // Above `memory.high` the kernel slows a process down until it is of no use.
+            ("/sys/fs/cgroup", ["memory.max", "memory.high"])
         } else if controllers.split(',').any(|name| name == "memory") {
-            ("/sys/fs/cgroup/memory", "memory.limit_in_bytes")
+            (
+                "/sys/fs/cgroup/memory",
+                ["memory.limit_in_bytes", "memory.stat"],
+            )
         } else {
             continue;
         };
 
         // A container may have its own group mounted as the root, which is the last ancestor.
         for ancestor in Path::new(group.trim_start_matches('/')).ancestors() {
-            let text = read(&Path::new(root).join(ancestor).join(file));
-            limits.extend(text.and_then(|text| text.trim().parse::<u64>().ok()));
+            for file in files {
+                let text = read(&Path::new(root).join(ancestor).join(file));
+                limits.extend(text.as_deref().and_then(parse_limit));
+            }
         }
     }
     limits.into_iter().min()
+}
+
+/// The number in a file, or the line of `memory.stat` with the limit of ancestors that a container
+/// cannot see, such as its task on Amazon ECS.
+fn parse_limit(text: &str) -> Option<u64> {
+    let inherited = text
+        .lines()
+        .find_map(|line| line.strip_prefix("hierarchical_memory_limit "));
+    inherited.unwrap_or(text).trim().parse().ok()
 }
 
 #[cfg(test)]
@@ -166,6 +190,15 @@ mod tests {
 
         let version_1 = [("memory/memory.limit_in_bytes", "3")];
         assert_eq!(limit_in("4:memory:/docker/x\n0::/", &version_1), Some(3));
+
+        let of_task = [
+            version_1[0],
+            ("memory/memory.stat", "rss 1\nhierarchical_memory_limit 2"),
+        ];
+        assert_eq!(limit_in("4:memory:/ecs/task/x", &of_task), Some(2));
+
+        let throttled = [("memory.max", "7"), ("memory.high", "6")];
+        assert_eq!(limit_in("0::/", &throttled), Some(6));
     }
 
     #[test]
