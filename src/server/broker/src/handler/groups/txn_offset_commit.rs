@@ -31,6 +31,8 @@ use crate::snapshot::Snapshot;
 
 /// The first version in which clients know `COORDINATOR_LOAD_IN_PROGRESS`.
 const LOADING_SINCE: i16 = 2;
+/// The first version in which clients know `TRANSACTION_ABORTABLE`.
+const ABORTABLE_SINCE: i16 = 4;
 /// The first version in which the broker adds the partition of the group to the transaction.
 const ADDS_PARTITION_SINCE: i16 = 5;
 /// The first version that identifies topics by their ids only.
@@ -210,6 +212,7 @@ fn for_client(code: ErrorCode, version: i16) -> ErrorCode {
         }
         ErrorCode::NotLeaderOrFollower | ErrorCode::KafkaStorageError => ErrorCode::NotCoordinator,
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
+        ErrorCode::TransactionAbortable if version < ABORTABLE_SINCE => ErrorCode::InvalidTxnState,
         code => code,
     }
 }
