@@ -301,6 +301,11 @@ mod tests {
             (r"[\d-.]+", "1-2.3", "1_2"),
             (r"[\p{Lu}_]\pN\PL", "A1-", "a1-"),
             ("(?i)a[[:digit:]]{2}", "A12", "A1"),
+            ("a|${name}|b{,2}", "a", "bb"),
+            ("[a&&b]", "b", "c"),
+            ("[a[b]]?", "b", "c"),
+            ("[+--]", "-", "."),
+            (r"\<?\141\x62", "ab", "a"),
         ] {
             assert!(matches(pattern, yes) && !matches(pattern, no), "{pattern}");
         }
@@ -312,6 +317,9 @@ mod tests {
             ("[", "unclosed character class"),
             ("a)(b", "unopened group"),
             ("(?!a).*", "look-around"),
+            ("a*+", "invalid nested repetition"),
+            ("a{1001}", "invalid repeat count"),
+            (r"(a)\1", "invalid escape"),
             (r"(?iu)\p{Any}", "the flags u and x"),
             ("((a{100}){100}){100}", "it needs more than 524288 bytes"),
             (
