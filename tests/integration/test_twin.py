@@ -57,14 +57,9 @@ def test_deviations_of_streams_groups_excuse_no_other_cause(lab: Lab) -> None:
         *earlier, last = play(node, history, GRACES[0])
         return compare(history, [*earlier, last | kafka], [*earlier, last | milena], LISTED).unlisted is None
 
-    epoch = "state.Streams.Groups[g].GroupEpoch"
-    assert is_excused("streams_beat news=rack", {epoch: 3}, {epoch: 2})
-    assert not is_excused("streams_beat news=rack; streams_beat news=tag", {epoch: 3}, {epoch: 2})
-
     error = "StreamsGroupHeartbeat.ErrorCode"
-    previous_epoch = "streams_beat news=tag; streams_beat epoch=earlier"
-    assert is_excused(previous_epoch, {error: 110}, {error: 0})
-    assert not is_excused(previous_epoch, {error: 0}, {error: 110})
+    assert is_excused("streams_beat member=s; streams_beat member=s epoch=0", {error: 111}, {error: 0})
+    assert not is_excused("streams_beat member=s; streams_beat member=s2", {error: 111}, {error: 0})
 
     # The new member must wait for a task that the first one still has.
     tasks = "StreamsGroupHeartbeat.ActiveTasks"

@@ -1,9 +1,6 @@
 package timed;
 
-import static org.apache.kafka.coordinator.group.classic.ClassicGroupState.*;
-
 import java.lang.reflect.Field;
-import java.nio.ByteBuffer;
 import java.util.*;
 import java.util.concurrent.CompletableFuture;
 import org.apache.kafka.clients.consumer.ConsumerPartitionAssignor.Subscription;
@@ -58,34 +55,25 @@ final class ClassicHistory extends GroupHistory {
 
     @Override
     void fire(String key, Runnable timeout) {
-        var group = sortedGroup();
-        boolean isInitial = group != null && group.previousState() == EMPTY && group.isInState(PREPARING_REBALANCE);
+        sortMembers();
         super.fire(key, timeout);
-
-        if (isInitial && !group.isInState(PREPARING_REBALANCE)) {
-            if (!key.startsWith("join")) end("initial delay of a classic group");
-            // The other half of that deviation: Kafka would prolong the next initial delay.
-            group.setNewMemberAdded(false);
-        }
-        if (group != null && sortedGroup() == null && group.numPendingJoinMembers() > 0) end("does not expire while a client");
     }
 
     @Override
     void act(String step, Runnable action) {
-        sortedGroup();
+        sortMembers();
         super.act(step, action);
     }
 
     /** Kafka's next leader is the first member in a hash map of random ids. This sorts that map, so that a seed repeats. */
-    private ClassicGroup sortedGroup() {
+    private void sortMembers() {
         try {
             var manager = (GroupMetadataManager) field(shard, "groupMetadataManager").get(shard);
-            if (manager.groupIds().isEmpty()) return null;
+            if (manager.groupIds().isEmpty()) return;
 
             var group = (ClassicGroup) manager.group(GROUP);
             var members = field(group, "members");
             members.set(group, new TreeMap<>((Map<?, ?>) members.get(group)));
-            return group;
         } catch (ReflectiveOperationException failure) {
             throw new IllegalStateException(failure);
         }
@@ -113,15 +101,6 @@ final class ClassicHistory extends GroupHistory {
             int session = oneOf(9, 9, 30, 470) + dice.nextInt(20);
             int rebalance = oneOf(2, 5, 8, 61, 400);
             var topic = oneIn(6) ? "other" : "orders";
-
-            // For a while Kafka goes on with the settings of a static predecessor, which is a listed deviation.
-            var group = sortedGroup();
-            if (id.isEmpty() && group != null && group.isInState(STABLE) && group.hasStaticMember(instance)) {
-                var predecessor = group.member(group.staticMemberId(instance));
-                if (group.allPendingSyncMembers().contains(predecessor.memberId())) end("sends the SyncGroup that its predecessor owed");
-                session = predecessor.sessionTimeoutMs() / 1000;
-                topic = ConsumerProtocol.deserializeSubscription(ByteBuffer.wrap(predecessor.metadata("range"))).topics().get(0);
-            }
 
             var request = new JoinGroupRequestData().setGroupId(GROUP).setMemberId(id).setGroupInstanceId(instance)
                 .setProtocolType("consumer").setSessionTimeoutMs(session * 1000).setRebalanceTimeoutMs(rebalance * 1000);

@@ -30,7 +30,6 @@ abstract class GroupHistory extends History implements CoordinatorTimer<Coordina
 
     /** Passes after each step, so that the deadlines of two requests rarely meet. */
     private static final int STEP_MS = 10;
-    private static final String METRICS_TIMER = "group-size-counter";
     private static final String EXPIRY_TIMER = "expire-group-metadata";
     private static final GroupCoordinatorConfig CONFIG = GroupCoordinatorConfig.fromProps(Map.of(
         "offsets.retention.minutes", 1,
@@ -48,7 +47,6 @@ abstract class GroupHistory extends History implements CoordinatorTimer<Coordina
     final List<String> answers = new ArrayList<>();
     GroupCoordinatorShard shard;
     private char nextName = 'a';
-    private long lastTimeoutAt;
 
     abstract void drawMemberStep();
 
@@ -177,9 +175,9 @@ abstract class GroupHistory extends History implements CoordinatorTimer<Coordina
         return result.response();
     }
 
-    /** Kafka promises no order for timers of the same moment. Here offsets expire last, as in Milena. */
+    /** Kafka promises no order for timers of the same moment. As in Milena, members expire by their ids, and offsets last. */
     private Timer nextTimer() {
-        return Collections.min(timers, Comparator.comparing(Timer::at).thenComparing(timer -> timer.key.equals(EXPIRY_TIMER)));
+        return Collections.min(timers, Comparator.comparing(Timer::at).thenComparing(timer -> timer.key.equals(EXPIRY_TIMER)).thenComparing(Timer::key));
     }
 
     @Override
@@ -195,10 +193,6 @@ abstract class GroupHistory extends History implements CoordinatorTimer<Coordina
     }
 
     void fire(String key, Runnable timeout) {
-        if (!key.equals(EXPIRY_TIMER) && !key.equals(METRICS_TIMER)) {
-            if (lastTimeoutAt == now) end("that time out at the same moment");
-            lastTimeoutAt = now;
-        }
         timeout.run();
     }
 

@@ -169,6 +169,12 @@ class Client:
             self.ask("IncrementalAlterConfigs", Resources=[{**resource, "Configs": [setting]}])
             self.until("a setting shows", is_shown)
 
+    def publish_groups(self) -> None:
+        """Kafka describes a group that it has changed only in memory once its coordinator has written any record."""
+        if not self.server.is_milena:
+            self.barriers += 1
+            self.ask("JoinGroup", GroupId=f"{self.prefix}barrier{self.barriers}", SessionTimeoutMs=LONG_MS)
+
     def names(self, words: str) -> list[str]:
         return [self.prefix + word for word in words.split()]
 

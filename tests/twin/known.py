@@ -3,7 +3,6 @@
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
-from itertools import pairwise
 
 from .facts import Facts
 from .link import Error
@@ -56,10 +55,6 @@ def _is_below_open_transaction(scene: Scene) -> bool:
     return bool(found < stable < end)
 
 
-def _is_rebalancing(scene: Scene) -> bool:
-    return scene.kafka.get("state.Classic.Groups[g].GroupState") == "PreparingRebalance"
-
-
 def _member(scene: Scene) -> str:
     """The member that acts in the last step."""
     named = re.search(r"member=(\w+)[^;]*$", scene.history)
@@ -90,91 +85,30 @@ def _is_short_of_target(scene: Scene) -> bool:
     return _below(scene.kafka, f"{sender}.Assignment") != _below(scene.kafka, f"{sender}.TargetAssignment")
 
 
-def _is_ahead_while_revoking(scene: Scene) -> bool:
-    target_epoch = scene.milena["state.Consumer.Groups[g].AssignmentEpoch"]
-    return bool(scene.kafka[scene.path] + 1 == scene.milena[scene.path] < target_epoch)
+def _is_downgrade_while_reconciling(scene: Scene) -> bool:
+    return scene.earlier[-1].get("state.Consumer.Groups[g].GroupState") == "Reconciling"
 
 
-def _has_single_owners(facts: Facts) -> bool:
-    """Whether no partition and no active task is assigned to two members."""
-    owned: list[tuple[str, int]] = []
-    for path, indexes in facts.items():
-        if found := re.fullmatch(r"state.*\]\.Assignment\.(?:TopicPartitions|ActiveTasks)\[(\w+)\]\.Partitions", path):
-            owned.extend((found[1], index) for index in indexes)
-    return len(owned) == len(set(owned))
-
-
-def _lacks_only_members_in_first_join(scene: Scene) -> bool:
-    if scene.earlier[-1].get("state.Classic.Groups[g].GroupState") != "PreparingRebalance":
+def _is_upgrade_with_wrong_targets(scene: Scene) -> bool:
+    """Whether only Milena raises the epoch at an upgrade, and Kafka's targets do not fit the subscriptions to "a"."""
+    group = "state.Consumer.Groups[g]"
+    generation = scene.kafka.get(f"{group}.GroupEpoch", 0)
+    was_classic = scene.earlier[-1].get("state.Classic.Groups[g].Members")
+    if not was_classic or scene.milena.get(f"{group}.GroupEpoch") != generation + 1:
         return False
 
-    joined = set()
-    for facts in scene.earlier:
-        for path, error in facts.items():
-            if re.fullmatch(r"JoinGroup\[\w+\]\.ErrorCode", path) and error == 0:
-                joined.add(facts.get(path.replace("ErrorCode", "MemberId")))
-
-    kafka, milena = (set(facts[CONSUMER_MEMBERS]) for facts in (scene.kafka, scene.milena))
-    return milena < kafka and not (kafka - milena) & joined and _has_single_owners(scene.milena)
-
-
-def _members_with_disputed_assignment(scene: Scene) -> list[str]:
-    """The paths after an upgrade of the members whose classic assignments have differed in a listed way."""
-    before = scene.earlier[-1]
-    classic = "state.Classic.Groups[g].Members"
-    return [
-        f"{CONSUMER_MEMBERS}[{id}]"
-        for id in before.get(classic, [])
-        if f"{classic}[{id}].MemberAssignment" not in before
-    ]
-
-
-def _is_disputed_assignment(scene: Scene) -> bool:
-    return scene.path.startswith(tuple(_members_with_disputed_assignment(scene))) and _has_single_owners(scene.milena)
-
-
-def _waits_for_disputed_partitions(scene: Scene) -> bool:
-    def assigned(facts: Facts, member: str) -> set[int]:
-        return set(facts.get(f"{member}.Assignment.TopicPartitions[a].Partitions", []))
-
-    kept = {index for member in _members_with_disputed_assignment(scene) for index in assigned(scene.milena, member)}
-    by_kafka = assigned(scene.kafka, _sender(scene))
-    return bool(by_kafka & kept) and assigned(scene.milena, _sender(scene)) == by_kafka - kept
-
-
-def _follows_downgrade(scene: Scene) -> bool:
-    """Whether the classic group has been stable since it was a KIP-848 group."""
-    for facts in reversed(scene.earlier):
-        if facts.get("state.Classic.Groups[g].GroupState") != "Stable":
-            return facts is not scene.earlier[-1] and bool(facts.get(CONSUMER_MEMBERS))
-    return False
+    targets: dict[bool, list[int]] = {}
+    for id in scene.kafka[f"{group}.Members"]:
+        member = _below(scene.kafka, f"{group}.Members[{id}].")
+        is_subscriber = "a" in member["SubscribedTopicNames"]
+        targets.setdefault(is_subscriber, []).extend(member.get("TargetAssignment.TopicPartitions[a].Partitions", []))
+    return bool(targets.get(False)) or (True in targets and sorted(targets[True]) != [0, 1])
 
 
 def _is_static_member_stripped(scene: Scene) -> bool:
     """Whether Kafka leaves the sender no task, although its target has some."""
     tasks = [scene.kafka.get(f"{_sender(scene)}.Assignment.{role}Tasks") for role in ("Active", "Standby")]
     return tasks == [[], []] and _is_holder_of_instance(scene) and _is_short_of_target(scene)
-
-
-def _is_epoch_raised_for_unused_field(scene: Scene) -> bool:
-    """Whether only Kafka raises the group epoch, for a heartbeat that changes nothing that the assignor uses."""
-    before = scene.earlier[-1]
-    sender = predecessor = _sender(scene)
-    if instance := scene.kafka.get(f"{sender}.InstanceId"):
-        holders = (path for path in before if path.endswith(".InstanceId") and before[path] == instance)
-        predecessor = next(holders, sender).removesuffix(".InstanceId")
-
-    def has_changed(*fields: str) -> bool:
-        return any(
-            _below(before, f"{predecessor}.{name}") != _below(scene.kafka, f"{sender}.{name}") for name in fields
-        )
-
-    epoch = "state.Streams.Groups[g].GroupEpoch"
-    return (
-        before.get(epoch) == scene.milena[epoch] == scene.kafka[epoch] - 1
-        and has_changed("RackId", "UserEndpoint", "TopologyEpoch")
-        and not has_changed("ProcessId", "ClientTags")
-    )
 
 
 def _tasks(facts: Facts, parent: str, role: str = r"\w+") -> set[tuple[str, int]]:
@@ -184,50 +118,6 @@ def _tasks(facts: Facts, parent: str, role: str = r"\w+") -> set[tuple[str, int]
         if found := re.fullmatch(re.escape(parent) + rf"\.{role}Tasks\[(\w+)\]\.Partitions", path):
             tasks |= {(found[1], partition) for partition in partitions}
     return tasks
-
-
-def _around_last_change(scene: Scene) -> tuple[Facts, Facts]:
-    """The facts before and after the last step that changed the epoch or the tasks of the sender."""
-    paths = [f"{_sender(scene)}.{field}" for field in ("MemberEpoch", "Assignment")]
-    for before, after in reversed(list(pairwise(scene.earlier))):
-        if any(_below(before, path) != _below(after, path) for path in paths):
-            return before, after
-    return {}, {}
-
-
-def _is_as_after_lost_reply(scene: Scene) -> bool:
-    """Whether the sender reports the same epoch as at its last change, and only tasks that it had or got then."""
-    before, after = _around_last_change(scene)
-    assignment = f"{_sender(scene)}.Assignment"
-    return (
-        scene.kafka["Reported.MemberEpoch"] == after.get("Reported.MemberEpoch")
-        and scene.kafka["Reported.ActiveTasks"] is not None
-        and _tasks(scene.kafka, "Reported") <= _tasks(before, assignment) | _tasks(after, assignment)
-    )
-
-
-def _is_neither_current_nor_previous_epoch(scene: Scene) -> bool:
-    _, after = _around_last_change(scene)
-    valid = (0, after.get(f"{_sender(scene)}.MemberEpoch"), after.get("Reported.MemberEpoch"))
-    return scene.kafka["Reported.MemberEpoch"] not in valid
-
-
-def _gets_back_released_tasks(scene: Scene) -> bool:
-    """Whether Milena adds to Kafka's assignment only tasks of the target that the sender has just given up."""
-    assignment = f"{_sender(scene)}.Assignment"
-    before, after = _around_last_change(scene)
-    added = set()
-    for role in ("Active", "Standby"):
-        revoked = _tasks(before, assignment, role) - _tasks(after, assignment, role)
-        released = revoked - _tasks(scene.kafka, "Reported", role)
-        extra = _tasks(scene.milena, assignment, role) - _tasks(scene.kafka, assignment, role)
-        if not extra <= released & _tasks(scene.kafka, f"{_sender(scene)}.TargetAssignment", role):
-            return False
-        added |= extra
-
-    has_reported = scene.kafka["Reported.ActiveTasks"] is not None
-    lacks_none = _tasks(scene.kafka, assignment) <= _tasks(scene.milena, assignment)
-    return has_reported and bool(added) and lacks_none and _has_single_owners(scene.milena)
 
 
 def _reports_own_vanished_task(scene: Scene) -> bool:
@@ -306,9 +196,7 @@ def _has_all_needed_aborts(scene: Scene) -> bool:
     return needed == (scene.milena[scene.path] or [])
 
 
-CONSUMER_MEMBERS = "state.Consumer.Groups[g].Members"
 STREAMS_STATE = "state.Streams.Groups[g].GroupState"
-UNRUNNABLE_TOPOLOGY = r"topology=(\+c|'a \| <c'|'<b >c \| <c >b')[^;]*$"
 
 # Kafka differs from itself in these, since it follows random ids.
 FREE = [
@@ -328,33 +216,14 @@ LISTED = [
     Known("in DescribeShareGroupOffsets a partition has", r"state.Queue.*Lag: kafka -\d+, milena 0"),
     Known(
         "a KIP-848 group with only classic members",
-        r"^beat state.Classic.Groups\[g\].ErrorCode: kafka 0, milena 69",
-        after=r"join",
-        only_if=lambda scene: scene.kafka["ConsumerGroupHeartbeat.MemberEpoch"] == -1,
+        r"^join state.Classic.*GroupState: kafka 'Stable', milena 'Preparing",
+        only_if=_is_downgrade_while_reconciling,
         parts=True,
     ),
     Known(
-        "a KIP-848 group with only classic members",
-        r"^heartbeat Heartbeat.ErrorCode: kafka 0, milena 27",
-        only_if=_follows_downgrade,
-        parts=True,
-    ),
-    Known(
-        "a KIP-848 group with only classic members",
-        r"^(leave|depart|join) state.Classic.*(ErrorCode: kafka 0, milena 69|kafka 'Stable', milena 'Preparing)",
-        after=r" beat.*join|join.* beat",
-        parts=True,
-    ),
-    Known(
-        "a KIP-848 group with only classic members",
-        r"JoinGroup\[s2?\].GenerationId: kafka 0,",
-        after=r" beat",
-        parts=True,
-    ),
-    Known(
-        "a KIP-848 group with only classic members",
-        r"JoinGroup\[s2?\].(GenerationId|Leader):",
-        after=r" beat[^;]*member=s.*join[^;]*member=s",
+        "a classic group that becomes a KIP-848 group",
+        r"^beat state.Consumer.*GroupState: kafka '\w+', milena 'Assigning",
+        only_if=_is_upgrade_with_wrong_targets,
         parts=True,
     ),
     Known("a KIP-848 heartbeat with a member epoch", r"ConsumerGroupHeartbeat.ErrorCode: kafka 69, milena 25"),
@@ -436,62 +305,6 @@ LISTED = [
         parts=True,
     ),
     Known(
-        "a classic member keeps its assignment until a leader sends the next one", r"MemberAssignment: kafka '', milena"
-    ),
-    Known(
-        "a classic member keeps its assignment until a leader sends the next one",
-        r"^beat ConsumerGroupHeartbeat.Assignment.TopicPartitions",
-        only_if=_waits_for_disputed_partitions,
-        parts=True,
-    ),
-    Known(
-        "OffsetDelete follows the subscriptions of classic members at once, also",
-        r"OffsetDelete.*ErrorCode: kafka (0, milena 86|86, milena 0)",
-        only_if=_is_rebalancing,
-        parts=True,
-    ),
-    Known(
-        "a commit with a stale member epoch gets that error for all partitions",
-        r"OffsetCommit.*ErrorCode: kafka 12, milena (113|22)",
-        parts=True,
-    ),
-    Known(
-        "a classic group that becomes a KIP-848 group always gets a new epoch, and",
-        r"^beat ConsumerGroupHeartbeat.Assignment.TopicPartitions",
-        only_if=_lacks_only_members_in_first_join,
-        parts=True,
-    ),
-    Known(
-        "a classic group that becomes a KIP-848 group always gets a new epoch, and",
-        r"^beat state.Consumer.*GroupState: kafka 'Stable', milena 'Assigning",
-        after=r"join",
-        parts=True,
-    ),
-    Known(
-        "a classic group that becomes a KIP-848 group always gets a new epoch, and",
-        r"^beat state.Consumer.Groups\[g\].Members:",
-        after=r"join.*join",
-        parts=True,
-    ),
-    Known(
-        "a classic group that becomes a KIP-848 group always gets a new epoch, and",
-        r"^beat (ConsumerGroupHeartbeat.MemberEpoch|state.Consumer.Groups\[g\].Group)",
-        after=r"join.* beat[^;]*wants=''[^;]*$",
-        parts=True,
-    ),
-    Known(
-        "a classic group that becomes a KIP-848 group always gets a new epoch, and",
-        r"^beat ConsumerGroupHeartbeat.MemberEpoch",
-        after=r"join[^;]*member=s.* beat[^;]*member=s[^;]*$",
-        only_if=lambda scene: scene.milena[scene.path] == scene.kafka[scene.path] + 1,
-        parts=True,
-    ),
-    Known(
-        "a KIP-848 group takes the SyncGroup of a classic member for any of that",
-        r"SyncGroup.*ErrorCode: kafka 23, milena (0|27)",
-        after=r"sticky range",
-    ),
-    Known(
         "a share reply may name partitions without news, and split the same records",
         r"ShareAcknowledge.Responses: kafka \[\]",
     ),
@@ -548,86 +361,9 @@ LISTED = [
         only_if=_ends_at_refused_batch,
     ),
     Known(
-        "a classic group is written to __consumer_offsets when",
-        r"(state.Classic.Groups\[g\]|DeleteGroups.*|OffsetDelete).ErrorCode: kafka 0, milena 69|Share.*kafka 69, milena 0",
-        after=r"join[^;]*(kind=''|protocols=''|hesitates)",
-        parts=True,
-    ),
-    Known(
-        "a commit whose offsets are all refused creates no group",
-        r"(state.Classic.Groups\[g\]|DeleteGroups.*|OffsetDelete).ErrorCode: kafka 0, milena 69|Share.*kafka 69, milena 0",
-        after=r"note=n{9}",
-        parts=True,
-    ),
-    Known(
-        "a KIP-848 heartbeat in the member's previous epoch is answered with the",
-        r"^beat ConsumerGroupHeartbeat.ErrorCode: kafka 0, milena 110",
-        after=r"unheard=true",
-        only_if=_is_neither_current_nor_previous_epoch,
-        parts=True,
-    ),
-    Known(
-        "a KIP-848 heartbeat in the member's previous epoch is answered with the",
-        r"Heartbeat.Assignment: kafka None, milena 'present'",
-        after=r"unheard=true|epoch=(earlier|less)[^;]*$",
-        parts=True,
-    ),
-    Known(
-        "a KIP-848 heartbeat in the member's previous epoch is answered with the",
-        r"ConsumerGroupHeartbeat.ErrorCode: kafka 0, milena 110",
-        after=r"epoch=(earlier|less)[^;]*$|epoch=0[^;]*unheard=true",
-        parts=True,
-    ),
-    Known(
-        "a KIP-848 heartbeat in the member's previous epoch is answered with the",
-        r"ConsumerGroupHeartbeat.ErrorCode: kafka 110, milena 0",
-        after=r"beat[^;]*(unheard=true|epoch=(0|earlier|less)).*beat[^;]*(unheard=true|epoch=(earlier|less))",
-        parts=True,
-    ),
-    Known(
-        "a KIP-848 heartbeat in the member's previous epoch is answered with the",
-        r"ConsumerGroupHeartbeat.ErrorCode: kafka 110, milena 0",
-        after=r"unheard=true|epoch=(earlier|less)[^;]*$",
-        only_if=_is_short_of_target,
-        parts=True,
-    ),
-    Known(
-        "when a KIP-848 group becomes a classic one, each member keeps the",
-        r"state.Classic.*MemberAssignment:",
-        after=r"join.* beat| beat.*join",
-    ),
-    Known(
-        "when a KIP-848 group becomes a classic one, each member keeps the",
-        r"^beat state.Consumer.*\]\.Assignment.TopicPartitions",
-        after=r" beat.* beat",
-        only_if=_is_disputed_assignment,
-        parts=True,
-    ),
-    Known(
         "the waiting SyncGroup of a member that leaves",
         r"^leave SyncGroup\[\w+\].Waits: kafka True, milena False",
         only_if=_is_sync_of_leaving_member,
-    ),
-    Known(
-        "a client that was given a member id and leaves before it joins is",
-        r"^leave (\w+Group\[\w+\].Waits|state.Classic.*GroupState)",
-        after=r"hesitates=true",
-        parts=True,
-    ),
-    Known(
-        "a subscription's pattern may have repeated quantifiers, nested classes",
-        r"Pattern.ErrorCode: kafka 128, milena 0",
-        after=r"oddity='(a\*[*+]|a\{1001|\\1'|\\u)[^;]*$",
-    ),
-    Known(
-        "a subscription's pattern may have repeated quantifiers, nested classes",
-        r"Pattern.ErrorCode: kafka 0, milena 128",
-        after=r"oddity='(\{|a\{,|\[' second='\[)[^;]*$",
-    ),
-    Known(
-        "a subscription's pattern may have repeated quantifiers, nested classes",
-        r"Pattern.Matched",
-        after=r"oddity='(\\<|\[a[&\[])[^;]*$",
     ),
     Known(
         "a request may begin once the earlier Produce requests of its connection",
@@ -700,14 +436,9 @@ LISTED = [
         only_if=_is_holder_of_instance,
     ),
     Known(
-        "a streams group heeds ShutdownApplication",
-        r"StreamsGroupHeartbeat.Status: kafka .*'4'.*, milena [^4]*$",
-        after=r"streams_depart[^;]*shutdown=true",
-    ),
-    Known(
         "a streams group keeps what its first heartbeat reports",
         r"StreamsGroupHeartbeat.Status: kafka [^4]*, milena .*'4'",
-        after=r"(news=shutdown|streams_depart member=s2? shutdown=true).*;",
+        after=r"news=shutdown.*;",
     ),
     Known(
         "a streams group keeps what its first heartbeat reports",
@@ -727,12 +458,6 @@ LISTED = [
         parts=True,
     ),
     Known(
-        "a streams member's new rack, endpoint or topology epoch",
-        r"^streams_beat (StreamsGroupHeartbeat.MemberEpoch|state.Streams.Groups\[g\].Group(Epoch|State)):",
-        only_if=_is_epoch_raised_for_unused_field,
-        parts=True,
-    ),
-    Known(
         "StreamsGroupDescribe shows the partitions that internal topics have",
         r"Topology.*Topics\[\w\].Partitions: kafka 0,",
         only_if=lambda scene: scene.kafka[STREAMS_STATE] != "NotReady",
@@ -743,39 +468,10 @@ LISTED = [
         after=r"owns=\[\d|(delete|grow) [^;]*topic=b",
     ),
     Known(
-        "a streams topology that no cluster could run",
-        r"StreamsGroupHeartbeat.ErrorCode: kafka (42|69|111), milena 130",
-        after=UNRUNNABLE_TOPOLOGY,
-    ),
-    Known(
-        "a streams topology that no cluster could run",
-        r"StreamsGroupHeartbeat.ErrorCode: kafka 0, milena 130",
-        after=UNRUNNABLE_TOPOLOGY,
-        parts=True,
-    ),
-    Known(
         "a static member of a streams group keeps its tasks",
         r"StreamsGroupHeartbeat\.(MemberEpoch|\w+Tasks)|^streams_beat state.Streams.*GroupState",
         after=r"^(?=.*streams_beat[^;]*member=s\b)(?=.*streams_beat[^;]*member=s2)",
         only_if=_is_static_member_stripped,
-        parts=True,
-    ),
-    Known(
-        "the previous epoch of a streams member",
-        r"^streams_beat StreamsGroupHeartbeat.ErrorCode: kafka 0, milena 110",
-        only_if=_is_neither_current_nor_previous_epoch,
-        parts=True,
-    ),
-    Known(
-        "the previous epoch of a streams member",
-        r"^streams_beat StreamsGroupHeartbeat.ErrorCode: kafka 110, milena 0",
-        only_if=_is_as_after_lost_reply,
-        parts=True,
-    ),
-    Known(
-        "the tasks of a static streams member keep their epochs",
-        r"OffsetCommit.*ErrorCode: kafka 0, milena (113|22)",
-        after=r"streams_depart member=s.*commit[^;]*member=s[^;]*(epoch|generation)=[^;]*$",
         parts=True,
     ),
     Known(
@@ -786,21 +482,9 @@ LISTED = [
         parts=True,
     ),
     Known(
-        "a streams member gets back at once",
-        r"^streams_beat StreamsGroupHeartbeat.\w+Tasks",
-        only_if=_gets_back_released_tasks,
-        parts=True,
-    ),
-    Known(
         "a client that was given a member id and then joins with an instance id",
         r"JoinGroup\[s2?\].ErrorCode: kafka -1, milena (82|25)",
         after=r"join version=4 member=s[^;]*hesitates=true",
-        parts=True,
-    ),
-    Known(
-        "the epoch of a member of a KIP-848 group rises with each release",
-        r"^beat ConsumerGroupHeartbeat.MemberEpoch",
-        only_if=_is_ahead_while_revoking,
         parts=True,
     ),
 ]

@@ -121,7 +121,7 @@ def suitable(recording: Recording) -> Recording:
 
 def _needs_one_node(step: Step) -> bool:
     """Whether it places replicas, or leaves something that a coordinator has only in memory."""
-    if step.chosen.get("news") in ("offsets", "shutdown"):
+    if step.chosen.get("news") in ("offsets", "shutdown") or step.chosen.get("note") == "n" * 9:
         return True
     return bool(step.chosen.keys() & {"copies", "placed", "hesitates", "shutdown"})
 

@@ -110,7 +110,8 @@ def beat(
     epoch: Annotated[str | int, Mostly(*EPOCHS, 0, 0)],
     wants: Annotated[str | None, Mostly(None, "a", "b", "a b", "")],
     owns: Annotated[str | None, OneOf("assigned", "assigned", "assigned", None, "", "a0 a1")],
-    assignor: Annotated[str | None, Mostly(None, "none")],
+    assignor: Annotated[str | None, Mostly(None, "none", "range")],
+    rack: Annotated[str | None, Mostly(None, "east", "west")],
     unheard: Seldom,
 ) -> None:
     """Joins, or sends a heartbeat. `None` leaves a field as it was."""
@@ -134,6 +135,7 @@ def beat(
         MemberEpoch=claimed,
         InstanceId=instance_id(member),
         ServerAssignor=assignor,
+        RackId=rack,
         RebalanceTimeoutMs=-1 if claimed else LONG_MS,
         SubscribedTopicNames=None if wants is None else client.names(wants),
         TopicPartitions=owned,
@@ -145,6 +147,12 @@ def beat(
         actor.learn(member, reply["MemberEpoch"])
         if reply["Assignment"]:
             actor.owned = reply["Assignment"]["TopicPartitions"]
+
+
+@step
+def switch_protocol(client: Client, member: Member) -> None:
+    """A classic member sends an empty heartbeat of KIP-848, with its id and its generation."""
+    client.call("ConsumerGroupHeartbeat", **membership(client, member))
 
 
 @step

@@ -35,6 +35,8 @@ def commit(
         at, CommittedOffset=client.notebook.step, CommittedMetadata=note, CommittedLeaderEpoch=leader
     )
     client.call("OffsetCommit", version, Topics=topics, **membership(client, member, epoch, alone))
+    if note:
+        client.publish_groups()
 
 
 @step
@@ -56,6 +58,8 @@ def txn_commit(
     sender = identity(client, producer, epoch) | membership(client, member, generation, alone)
     topics = client.topics(at, CommittedOffset=client.notebook.step, CommittedMetadata=note)
     client.call("TxnOffsetCommit", dialect("TxnOffsetCommit", producer, age), Topics=topics, **sender)
+    if note:
+        client.publish_groups()
 
 
 @step

@@ -49,8 +49,6 @@ OF_GROUPS = [
 ]
 CHANGES = {"set": 0, "delete": 1, "append": 2, "subtract": 3, "replace": 0}
 
-# A group of Milena looks at new metadata only every 250 ms.
-GROUP_REFRESH_SECONDS = 0.26
 
 Topic = Annotated[str, Mostly("a", "b")]
 Change = Annotated[str, OneOf("set", "set", *CHANGES)]
@@ -196,8 +194,6 @@ def _configs(settings: list[str], change: str = "set") -> list[Message]:
 def learn_topic(client: Client, name: str) -> None:
     client.await_metadata()
     client.server.gather()
-    if client.server.is_milena and any(member in client.actors for member in MEMBERS):
-        time.sleep(GROUP_REFRESH_SECONDS)
 
     reply = client.ask("Metadata", Topics=[{"Name": client.prefix + name}])
     client.notebook.note("state.Metadata", reply)

@@ -98,7 +98,7 @@ impl Groups {
 
         let mut too_large = Vec::new();
         for group in self.groups.values_mut() {
-            group.classic.renew_all_sessions(now.monotonic);
+            group.classic.activate(now.monotonic);
             if let Some(typed) = &mut group.typed {
                 typed.activate(&mut Decision {
                     group_id: &group.id,
@@ -129,7 +129,8 @@ impl Groups {
     /// outcome can be dropped if its records cannot be written.
     pub fn only_writes(request: &Request) -> bool {
         match request {
-            // A commit also renews the member's session, but so would the refused request.
+            // A commit also creates its group or renews its member's session, but so would the
+            // refused request.
             Request::OffsetCommit { .. }
             | Request::TransactionalCommit { .. }
             | Request::EndTransaction { .. }

@@ -202,6 +202,8 @@ impl GroupCauses {
                     "nothing can have removed member {id} of group {name}"
                 ))
             }
+            // A downgrade gives all members one generation, whatever their epochs were.
+            (IllegalGeneration, _) if !has_one_protocol => Option::None,
             (IllegalGeneration | FencedMemberEpoch | StaleMemberEpoch, _) => {
                 let id = present?;
                 let epoch = request.epoch;

@@ -253,15 +253,9 @@ impl Groups {
             }],
         };
 
-        let results = self.with_group(
-            &request.group_id,
-            now,
-            outcome,
-            |group, decision| match group.consumer() {
-                Some(consumer) => consumer.classic_leave(decision, &members),
-                None => group.classic.leave(decision, &members),
-            },
-        );
+        let results = self.with_group(&request.group_id, now, outcome, |group, decision| {
+            group.leave(decision, &members)
+        });
         let results = results.unwrap_or_else(|| {
             members
                 .iter()
@@ -293,16 +287,7 @@ impl Groups {
             if let Err(code) = allowed {
                 return refused_commit(request, code);
             }
-
-            // Applying the records of the offsets creates the group.
-            let mut decision = Decision {
-                group_id: &request.group_id,
-                settings: &self.settings,
-                cluster: &*self.cluster,
-                now,
-                outcome,
-            };
-            return commit(&mut decision, request);
+            self.group_mut(&request.group_id).has_had_offsets = true;
         }
 
         let response =
@@ -332,15 +317,7 @@ impl Groups {
             if let Err(code) = allowed {
                 return refused_commit(request, code);
             }
-
-            let mut decision = Decision {
-                group_id: &request.group_id,
-                settings: &self.settings,
-                cluster: &*self.cluster,
-                now,
-                outcome,
-            };
-            return commit_in_transaction(&mut decision, transaction, request);
+            self.group_mut(&request.group_id).has_had_offsets = true;
         }
 
         let response =
@@ -348,7 +325,8 @@ impl Groups {
                 &request.group_id,
                 now,
                 outcome,
-                |group, decision| match group.check_transactional_commit(request, version) {
+                |group, decision| match group.check_transactional_commit(decision, request, version)
+                {
                     Ok(()) => commit_in_transaction(decision, transaction, request),
                     Err(code) => refused_commit(request, code),
                 },

@@ -44,13 +44,16 @@ impl Groups {
         let topology = validate(request)?;
 
         let group_id = &request.group_id;
-        let joins = request.member_epoch == JOIN;
-        if joins {
+        if request.member_epoch == JOIN {
             self.create_for_member(group_id)?;
         }
 
         let reply = self.with_group(group_id, now, outcome, |group, decision| {
-            if joins {
+            if let Some(topology) = &topology
+                && group.typed.is_none()
+                && group.classic.is_empty()
+            {
+                topology.check_runnable(decision.cluster)?;
                 group.convert_empty(decision, GroupType::Streams);
             }
 

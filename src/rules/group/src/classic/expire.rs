@@ -14,8 +14,9 @@ use crate::decision::Decision;
 pub(super) const CHECK_INTERVAL_MIN: Duration = Duration::from_millis(1);
 
 impl Classic {
-    /// Gives every member a full session from `now` on.
-    pub(crate) fn renew_all_sessions(&mut self, now: Instant) {
+    /// Begins to serve a group that was loaded or converted. Every member gets a full session.
+    pub(crate) fn activate(&mut self, now: Instant) {
+        self.subscriptions = self.read_subscriptions();
         for member in self.members.values_mut() {
             member.deadline = now.after(member.session());
         }
@@ -60,7 +61,7 @@ impl Classic {
 
         if !gone.is_empty() {
             sometimes!("a client was given a member id and never joined");
-            self.after_removal(decision, false, format_args!("clients did not join"));
+            self.complete_join_after_timeout(decision);
         }
     }
 
@@ -82,15 +83,20 @@ impl Classic {
         }
 
         for member_id in &failed {
-            self.remove_late(decision, member_id, "sent no heartbeat in time");
+            // The removal of another member may have begun a generation, and with it new sessions.
+            let member = self.members.get(member_id);
+            if member.is_some_and(|member| member.deadline <= now) {
+                self.remove_late(decision, member_id, "sent no heartbeat in time");
+                self.rebalance(decision, format_args!("a member sent no heartbeat in time"));
+                self.complete_join_after_timeout(decision);
+            }
         }
+    }
 
-        if !failed.is_empty() {
-            self.after_removal(
-                decision,
-                true,
-                format_args!("{} members sent no heartbeat in time", failed.len()),
-            );
+    /// Completes the join phase when no member is missing. A timeout also ends an initial delay.
+    fn complete_join_after_timeout(&mut self, decision: &mut Decision<'_>) {
+        if matches!(self.phase, Phase::Preparing { .. }) && self.has_all_joined() {
+            self.complete_join(decision);
         }
     }
 
@@ -100,14 +106,11 @@ impl Classic {
             // Members are still arriving, so the first rebalance waits for one more delay.
             Phase::Preparing {
                 until,
-                initial: Some(initial),
-            } if initial.has_new_member && !initial.remaining.is_zero() => {
-                let delay = decision
-                    .settings
-                    .initial_rebalance_delay
-                    .min(initial.remaining);
-                initial.has_new_member = false;
-                initial.remaining -= delay;
+                extension: Some(remaining),
+            } if self.has_new_member && !remaining.is_zero() => {
+                let delay = decision.settings.initial_rebalance_delay.min(*remaining);
+                self.has_new_member = false;
+                *remaining -= delay;
                 *until = now.after(delay);
             }
             Phase::Preparing { .. } => self.complete_join(decision),
@@ -137,9 +140,9 @@ impl Classic {
             );
         }
 
-        if !absent.is_empty() {
+        let count = absent.len() + usize::from(self.has_unsynced_predecessor);
+        if count > 0 {
             sometimes!("members did not ask for their assignment in time");
-            let count = absent.len();
             self.rebalance(
                 decision,
                 format_args!("{count} members did not ask for their assignment in time"),

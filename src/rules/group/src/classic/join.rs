@@ -205,11 +205,10 @@ impl Classic {
         }
         self.leader.get_or_insert_with(|| member_id.clone());
         if let Phase::Preparing {
-            initial: Some(initial),
-            ..
-        } = &mut self.phase
+            extension: Some(_), ..
+        } = self.phase
         {
-            initial.has_new_member = true;
+            self.has_new_member = true;
         }
 
         let named = member.named(&member_id).to_string();

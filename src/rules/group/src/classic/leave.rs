@@ -16,24 +16,24 @@ impl Classic {
         decision: &mut Decision<'_>,
         members: &[MemberIdentity],
     ) -> Vec<MemberResponse> {
-        let mut was_member = false;
         let mut results = Vec::with_capacity(members.len());
         for identity in members {
             let left = self.leave_one(decision, identity);
-            was_member |= left == Ok(true);
             results.push(left_result(identity, left.err()));
         }
 
-        self.after_removal(decision, was_member, format_args!("members left"));
+        if !self.is_empty() && results.iter().any(|result| result.error_code == 0) {
+            self.rebalance(decision, format_args!("members left"));
+        }
         results
     }
 
-    /// Removes one member. Returns whether it was a full member, not one that was about to join.
+    /// Removes one member, or a client that was about to join.
     fn leave_one(
         &mut self,
         decision: &mut Decision<'_>,
         identity: &MemberIdentity,
-    ) -> Result<bool, ErrorCode> {
+    ) -> Result<(), ErrorCode> {
         let instance_id = identity.group_instance_id.as_ref();
         let member_id = match instance_id {
             // An administrator knows only the instance id.
@@ -45,7 +45,7 @@ impl Classic {
         };
 
         if self.pending.remove(&member_id).is_some() {
-            return Ok(false);
+            return Ok(());
         }
 
         self.check_member(&member_id, instance_id)?;
@@ -59,7 +59,8 @@ impl Classic {
             let what = format_args!("{member} left, reason: {}", Quoted(reason));
             decision.record(EventKind::RebalanceCause, what);
         }
-        Ok(self.remove_member(decision, &member_id, ErrorCode::UnknownMemberId))
+        self.remove_member(decision, &member_id, ErrorCode::UnknownMemberId);
+        Ok(())
     }
 }
 

@@ -1,9 +1,9 @@
 //! The classic side of a change between the classic and the consumer protocol (KIP-848).
 
 use milena_types::ErrorCode;
-use milena_wire::messages::group_metadata_value::GroupMetadataValue;
+use milena_wire::Str;
 
-use super::{Classic, Phase, refuse};
+use super::{CONSUMER, Classic, Member, NEVER, Phase, refuse};
 use crate::decision::Decision;
 
 impl Classic {
@@ -14,25 +14,34 @@ impl Classic {
         }
     }
 
-    /// The group that follows a consumer group. If that `was_stable`, a member that has just joined
-    /// can still get its assignment.
+    /// The group that follows a consumer group. It rebalances unless that `was_stable`.
     pub(crate) fn take_over(
         decision: &mut Decision<'_>,
-        value: &GroupMetadataValue,
+        generation: i32,
+        members: Vec<(Str, Member)>,
         was_stable: bool,
     ) -> Classic {
-        let mut group = Classic::default();
-        group.apply(value);
-        group.renew_all_sessions(decision.time());
-        if !was_stable {
-            group.rebalance_if_leaderless(decision);
+        let mut group = Classic {
+            generation,
+            phase: Phase::Stable { sync_until: NEVER },
+            protocol_type: Some(Str::from(CONSUMER)),
+            ..Classic::default()
+        };
+        for (member_id, member) in members {
+            group.insert_member(member_id, Box::new(member));
         }
+        group.protocol = Some(group.select_protocol());
+        if was_stable {
+            group.leader = group.members.keys().next().cloned();
+        }
+
+        group.activate(decision.time());
+        group.rebalance_if_leaderless(decision);
         group
     }
 
-    /// A former consumer group must rebalance: partitions may have no owner, and a member must
-    /// learn that it leads and watch the topics. A failover forgets a rebalance that has begun, so
-    /// the missing leader in the group's record stands for it.
+    /// A former consumer group must rebalance if partitions may have no owner. A failover forgets a
+    /// rebalance that has begun, so the missing leader in the group's record stands for it.
     pub(super) fn rebalance_if_leaderless(&mut self, decision: &mut Decision<'_>) {
         if self.leader.is_none() && matches!(self.phase, Phase::Stable { .. }) {
             self.rebalance(decision, format_args!("it is a classic group again"));

@@ -34,7 +34,7 @@ use crate::flat_map::FlatMap;
 use crate::subscription::subscribed_topics;
 pub(crate) use join::{Join, MEMBER_ID_REQUIRED_SINCE};
 pub(crate) use leave::left_result;
-pub(crate) use member::{Member, NEVER, millis};
+pub(crate) use member::{Member, NEVER, Protocol, millis};
 
 /// The protocol type of consumers. Only of them does the coordinator know how to read the metadata.
 pub(crate) const CONSUMER: &str = "consumer";
@@ -47,21 +47,14 @@ pub(crate) enum Phase {
     /// Waits until all members have joined, at most until the given time.
     Preparing {
         until: Instant,
-        initial: Option<Initial>,
+        /// In the first rebalance of an empty group: how much longer it may wait if more members
+        /// join.
+        extension: Option<Duration>,
     },
     /// The members know the new generation, and wait for the leader's assignment.
     Completing { until: Instant },
     /// The members have an assignment. Those that do not ask for it in time are removed.
     Stable { sync_until: Instant },
-}
-
-/// The first rebalance of an empty group, which waits for more members.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Initial {
-    /// How much longer the group may wait if more members join.
-    pub remaining: Duration,
-    /// Whether a member has joined since the last extension.
-    pub has_new_member: bool,
 }
 
 /// A classic group.
@@ -75,13 +68,19 @@ pub(crate) struct Classic {
     pub protocol_type: Option<Str>,
     /// The selected protocol.
     pub protocol: Option<Str>,
-    /// A former consumer group has members, but no leader until its first rebalance.
+    /// A former consumer group has members, but no leader while it owes a rebalance.
     pub leader: Option<Str>,
     members: FlatMap<Str, Box<Member>>,
     /// The member id of each static member, by instance id.
     static_members: FlatMap<Str, Str>,
     /// Ids that were given to clients, which must join with them until the given time (KIP-394).
     pending: FlatMap<Str, Instant>,
+    /// Whether a member has joined during an initial delay, since one was last extended.
+    has_new_member: bool,
+    /// Whether a static member of this generation was replaced before it asked for its assignment.
+    has_unsynced_predecessor: bool,
+    /// The topics of the members when this generation began or was loaded.
+    subscriptions: Subscriptions,
     /// How many members support each protocol.
     supporters: FlatMap<Str, usize>,
     /// How many members have a waiting join request.
@@ -107,6 +106,9 @@ impl Default for Classic {
             members: FlatMap::default(),
             static_members: FlatMap::default(),
             pending: FlatMap::default(),
+            has_new_member: false,
+            has_unsynced_predecessor: false,
+            subscriptions: Subscriptions::Unknown,
             supporters: FlatMap::default(),
             joining: 0,
             bytes: 0,
@@ -133,12 +135,7 @@ impl Classic {
 
     /// Whether nothing would be lost without the group.
     pub(crate) fn is_unused(&self) -> bool {
-        self.is_empty() && !self.is_recorded && self.pending.is_empty()
-    }
-
-    /// Whether a client was asked to join with an id and has not done it yet.
-    pub(crate) fn has_pending_members(&self) -> bool {
-        !self.pending.is_empty()
+        self.is_empty() && !self.is_recorded
     }
 
     pub(crate) fn members(&self) -> &FlatMap<Str, Box<Member>> {
@@ -151,10 +148,18 @@ impl Classic {
             .is_some_and(|protocol_type| *protocol_type == CONSUMER)
     }
 
-    /// The topics that members consume.
+    /// The topics that the current generation consumes.
     pub(crate) fn subscriptions(&self) -> Subscriptions {
-        if !self.is_consumer() || self.members.is_empty() {
+        if !self.is_consumer() || self.is_empty() {
             return Subscriptions::Known(FlatMap::default());
+        }
+        self.subscriptions.clone()
+    }
+
+    /// The topics that the members name now.
+    fn read_subscriptions(&self) -> Subscriptions {
+        if !self.is_consumer() {
+            return Subscriptions::Unknown;
         }
 
         let mut topics = FlatMap::default();
@@ -328,7 +333,7 @@ impl Classic {
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) enum Subscriptions {
     Known(FlatMap<Str, ()>),
-    /// Members have metadata that cannot be read, or do not support the selected protocol any more.
+    /// Members have metadata that cannot be read, or no generation has begun.
     Unknown,
 }
 

@@ -11,7 +11,7 @@ use milena_probe::{always, reachable, sometimes};
 use milena_types::{ErrorCode, Instant};
 use milena_wire::Str;
 
-use super::{Classic, Initial, Phase, sync_error};
+use super::{Classic, Phase, sync_error};
 use crate::Reply;
 use crate::decision::Decision;
 
@@ -55,23 +55,26 @@ impl Classic {
             ),
         );
 
+        // The interrupted generation has no assignment, and that of the one before it is over.
+        if let Phase::Completing { .. } = self.phase {
+            for member in self.members.values_mut() {
+                member.assignment = Bytes::new();
+            }
+        }
+
         let now = decision.time();
         let timeout = self.rebalance_timeout();
         self.phase = match self.phase {
             Phase::Empty => {
                 let delay = decision.settings.initial_rebalance_delay;
-                let initial = Initial {
-                    remaining: timeout.saturating_sub(delay),
-                    has_new_member: false,
-                };
                 Phase::Preparing {
                     until: now.after(delay),
-                    initial: Some(initial),
+                    extension: Some(timeout.saturating_sub(delay)),
                 }
             }
             _ => Phase::Preparing {
                 until: now.after(timeout),
-                initial: None,
+                extension: None,
             },
         };
         self.check_phase();
@@ -95,7 +98,14 @@ impl Classic {
     /// Completes the join phase when no member is missing. Groups that were empty wait for their
     /// delay.
     pub(super) fn complete_join_if_ready(&mut self, decision: &mut Decision<'_>) {
-        if matches!(self.phase, Phase::Preparing { initial: None, .. }) && self.has_all_joined() {
+        if matches!(
+            self.phase,
+            Phase::Preparing {
+                extension: None,
+                ..
+            }
+        ) && self.has_all_joined()
+        {
             self.complete_join(decision);
         }
     }
@@ -130,7 +140,7 @@ impl Classic {
             let wait = self.rebalance_timeout().max(WAIT_AGAIN_MIN);
             self.phase = Phase::Preparing {
                 until: decision.time().after(wait),
-                initial: None,
+                extension: None,
             };
             self.check_phase();
         }
@@ -160,6 +170,7 @@ impl Classic {
         self.phase = Phase::Empty;
         self.protocol = None;
         self.leader = None;
+        self.subscriptions = self.read_subscriptions();
 
         decision.note(format_args!("is empty in generation {}", self.generation));
         let record = self.to_record(decision.now.wall, |_, _| Bytes::new());
@@ -171,6 +182,8 @@ impl Classic {
         always!(self.leader.is_some());
 
         self.protocol = Some(self.select_protocol());
+        self.subscriptions = self.read_subscriptions();
+        self.has_unsynced_predecessor = false;
         self.phase = Phase::Completing {
             until: decision.time().after(self.rebalance_timeout()),
         };

@@ -38,9 +38,9 @@ impl Classic {
 
         let mut member = Member::joining(&join.caller, &join.request);
         member.assignment = replaced.assignment.clone();
-        member.has_synced = replaced.has_synced;
         member.is_new = false;
-        member.deadline = decision.time().after(member.session());
+        member.deadline = decision.time().after(replaced.session());
+        self.has_unsynced_predecessor |= !replaced.has_synced;
         self.insert_member(member_id.clone(), Box::new(member));
 
         let is_stable = matches!(self.phase, Phase::Stable { .. });

@@ -29,7 +29,7 @@ const OWN_SESSION: Duration = Duration::ZERO;
 
 impl Consumer {
     /// Whether all classic members support a protocol. One must be left for a downgrade.
-    pub(super) fn is_common(&self, protocol: &Str) -> bool {
+    fn is_common(&self, protocol: &Str) -> bool {
         self.hard
             .index
             .protocols
@@ -85,12 +85,18 @@ impl Consumer {
             .put_member(decision, &member_id, metadata)
             .map_err(|(code, _)| code)?;
         sometimes!("a classic member joined a consumer group");
-        self.update_target(decision, config, is_changed);
+        self.update_epoch(decision, is_changed);
 
-        // The successor of a static member owns nothing yet.
-        let epoch = self.hard.members[&member_id].current.epoch;
-        let owned = Some(if epoch > 0 { owned } else { Default::default() });
-        self.reconcile(decision, &member_id, &Report { epoch, owned });
+        // After a downgrade, the next assignment is the work of the group's leader.
+        let is_outdated = self.hard.assignment_epoch < self.hard.epoch;
+        if !(is_outdated && self.must_downgrade(decision)) {
+            self.update_target(decision, config);
+
+            // The successor of a static member owns nothing yet.
+            let epoch = self.hard.members[&member_id].current.epoch;
+            let owned = Some(if epoch > 0 { owned } else { Default::default() });
+            self.reconcile(decision, &member_id, &Report { epoch, owned }, is_changed);
+        }
         self.renew(&member_id, now, OWN_SESSION, |member, _| {
             member.rebalance_deadline(now)
         });
@@ -145,12 +151,8 @@ impl Consumer {
         )?;
 
         let has_other_type = protocol_type.as_ref().is_some_and(|name| *name != CONSUMER);
-        let has_other_protocol = protocol_name.as_ref().is_some_and(|name| {
-            member
-                .protocols()
-                .iter()
-                .all(|protocol| protocol.name != *name)
-        });
+        let told = member.protocols().first().map(|protocol| &protocol.name);
+        let has_other_protocol = protocol_name.is_some() && protocol_name.as_ref() != told;
         if has_other_type || has_other_protocol {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
@@ -160,7 +162,8 @@ impl Consumer {
             return Err(self.ask_to_join(decision, &member_id));
         }
 
-        let assignment = embedded::assignment(decision.cluster, member);
+        let assignment =
+            embedded::assignment(decision.cluster, member, member.current.assigned.keys());
         self.renew(&member_id, decision.time(), OWN_SESSION, |_, _| NEVER);
         Ok(Reply::SyncGroup(SyncGroupResponse {
             protocol_type,
@@ -183,7 +186,13 @@ impl Consumer {
             request.group_instance_id.as_ref(),
             request.generation_id,
         )?;
-        self.update_target(decision, &decision.config().consumer, false);
+
+        // Without a downgrade, nothing else would assign the partitions of a member that has left.
+        if self.has_only_classic_members() {
+            let config = &decision.config().consumer;
+            self.update_epoch(decision, false);
+            self.update_target(decision, config);
+        }
 
         let Member {
             current, target, ..

@@ -104,8 +104,12 @@ pub(super) fn read_assignment(
     Some((partitions, has_user_data))
 }
 
-/// The assignment of a classic member, in the version of its subscription.
-pub(super) fn assignment(cluster: &dyn Cluster, member: &Member) -> Bytes {
+/// An assignment of `partitions` to a classic member, in the version of its subscription.
+pub(super) fn assignment<'a>(
+    cluster: &dyn Cluster,
+    member: &Member,
+    partitions: impl Iterator<Item = &'a Partition>,
+) -> Bytes {
     let (version, _) = member
         .protocols()
         .first()
@@ -113,7 +117,7 @@ pub(super) fn assignment(cluster: &dyn Cluster, member: &Member) -> Bytes {
         .unwrap_or_default();
 
     let mut assigned_partitions = Vec::new();
-    for (topic_id, partitions) in by_topic(member.current.assigned.keys().copied()) {
+    for (topic_id, partitions) in by_topic(partitions.copied()) {
         if let Some(topic) = cluster.topic_by_id(topic_id) {
             assigned_partitions.push(TopicPartition {
                 topic: Str::copy_from(topic.name),

@@ -49,7 +49,6 @@ impl Consumer {
         });
         let report = Report { epoch, owned };
         let known = self.check_sender(request, &report)?;
-        let is_behind = known.is_none_or(|known| known.current.epoch != epoch);
 
         let is_changed = match new_metadata(known, caller, request) {
             Some(metadata) => self.put_member(decision, member_id, metadata)?,
@@ -63,11 +62,12 @@ impl Consumer {
             && let Some(pattern) = member.pattern()
             && self.patterns.heard(pattern, client)
         {
-            self.refreshed = None;
+            self.seen_version = None;
         }
 
-        self.update_target(decision, config, is_changed);
-        let has_news = self.reconcile(decision, member_id, &report);
+        self.update_epoch(decision, is_changed);
+        self.update_target(decision, config);
+        let has_news = self.reconcile(decision, member_id, &report, is_changed);
         self.renew(member_id, now, config.session_timeout, |member, until| {
             member.revocation_deadline(now, until)
         });
@@ -82,9 +82,12 @@ impl Consumer {
             config.heartbeat_interval
         };
 
-        // Clients send all fields after an error, which may have been the loss of a response.
-        let is_full = request.rebalance_timeout_ms != -1 && report.owned.is_some();
-        let needs_assignment = is_behind || is_full || has_news;
+        // Clients send all fields when they join, and after an error such as a lost response.
+        let has_subscription =
+            request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some();
+        let is_full =
+            request.rebalance_timeout_ms != -1 && has_subscription && report.owned.is_some();
+        let needs_assignment = is_full || has_news;
 
         Ok(ConsumerGroupHeartbeatResponse {
             member_id: Some(member_id.clone()),
@@ -95,7 +98,7 @@ impl Consumer {
         })
     }
 
-    /// Checks the ids and the epoch of the sender. `None` if it joins.
+    /// Checks the ids and the epoch of the sender. Returns the member or its static predecessor.
     fn check_sender(
         &self,
         request: &ConsumerGroupHeartbeatRequest,
@@ -104,14 +107,14 @@ impl Consumer {
         let instance_id = request.instance_id.as_ref();
         if report.epoch == 0 {
             let Some(holder) = self.static_member(instance_id) else {
-                return Ok(None);
+                return Ok(self.hard.members.get(&request.member_id).map(Box::as_ref));
             };
 
             // The instance id is free if its holder has left. Classic members do not say when they
             // stop, and the holder itself may send its join again.
             if holder.current.epoch == AWAY || holder.is_classic() || holder.id == request.member_id
             {
-                return Ok(None);
+                return Ok(Some(holder));
             }
 
             reachable!("group: a static member joined before its predecessor left");
@@ -126,13 +129,13 @@ impl Consumer {
         let current = &member.current;
 
         // If the response with the new epoch was lost, the member is still in its previous epoch.
-        // It may go on if it claims only partitions that are still its own.
+        // It may go on if it claims only partitions that are still assigned to it.
         let has_lost_response = report.epoch < current.epoch
             && report.epoch == current.previous_epoch
             && report.owned.as_ref().is_some_and(|owned| {
                 owned
                     .iter()
-                    .all(|partition| current.owned_since(partition).is_some())
+                    .all(|partition| current.assigned.contains_key(partition))
             });
         sometimes!(
             "a member of a consumer group had missed its new epoch",
@@ -199,11 +202,17 @@ fn new_metadata(
         && request.subscribed_topic_regex.is_none()
         && request.server_assignor.is_none()
         && request.rack_id.is_none();
-    if says_nothing && known.is_some() {
+    if says_nothing && known.is_some_and(|known| !known.is_classic()) {
         return None;
     }
 
-    let before = known.map_or_else(blank, |known| known.metadata.clone());
+    let mut before = known.map_or_else(blank, |known| known.metadata.clone());
+    if request.member_epoch == 0 {
+        // A request to join has the whole subscription.
+        before.subscribed_topic_names.clear();
+        before.subscribed_topic_regex = None;
+    }
+
     Some(Metadata {
         instance_id: request.instance_id.clone().or(before.instance_id),
         rack_id: request.rack_id.clone().or(before.rack_id),

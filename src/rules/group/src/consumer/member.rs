@@ -42,7 +42,7 @@ pub(super) enum State {
 #[derive(Clone, PartialEq, Default, Debug)]
 pub(super) struct Current {
     pub epoch: i32,
-    /// The epoch that the member still has if the last response was lost.
+    /// The epoch before its last step, which the member still has if that response was lost.
     pub previous_epoch: i32,
     pub state: State,
     pub assigned: BTreeMap<Partition, i32>,

@@ -7,7 +7,7 @@ use milena_probe::reachable;
 use milena_types::ErrorCode;
 use milena_wire::Str;
 
-use super::member::{Current, Member, Metadata, bytes, fit_into_decision, normalized};
+use super::member::{Current, Member, Metadata, blank, bytes, fit_into_decision, normalized};
 use super::state::FIRST_EPOCH;
 use super::{Consumer, Refusal, record};
 use crate::cluster::metadata_hash;
@@ -86,23 +86,11 @@ impl Consumer {
             return Err((ErrorCode::GroupMaxSizeReached, message));
         }
 
-        let is_changed = if let Some(known) = known {
-            let before = &known.metadata;
-            before.subscribed_topic_names != metadata.subscribed_topic_names
-                || before.subscribed_topic_regex != metadata.subscribed_topic_regex
-                || before.server_assignor != metadata.server_assignor
-                || before.rack_id != metadata.rack_id
-        } else {
-            // A member without wishes changes no assignment. A new group still needs the record of
-            // its epoch.
-            !metadata.subscribed_topic_names.is_empty()
-                || metadata
-                    .subscribed_topic_regex
-                    .as_ref()
-                    .is_some_and(|pattern| !pattern.is_empty())
-                || metadata.server_assignor.is_some()
-                || self.hard.epoch == FIRST_EPOCH
-        };
+        let nothing = normalized(blank());
+        let before = known.map_or(&nothing, |known| &known.metadata);
+        let is_changed = before.subscribed_topic_names != metadata.subscribed_topic_names
+            || before.subscribed_topic_regex != metadata.subscribed_topic_regex
+            || self.changes_assignor(&decision.config().consumer, before, &metadata);
 
         let member = NamedMember {
             id: member_id,
@@ -121,6 +109,13 @@ impl Consumer {
         let Some(predecessor) = known.filter(|known| known.id != *member_id) else {
             let record = record::member_metadata(decision.group_id, member_id, Some(metadata));
             self.hard.write(decision, record);
+
+            // A new group needs the record of its epoch, even if its member subscribes to nothing.
+            if !is_changed && self.hard.epoch == FIRST_EPOCH {
+                let hash = self.hard.metadata_hash;
+                let record = record::group_epoch(decision.group_id, FIRST_EPOCH, hash);
+                self.hard.write(decision, record);
+            }
             return Ok(is_changed);
         };
 

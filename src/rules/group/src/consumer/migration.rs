@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 use milena_config::ConsumerGroupConfig;
 use milena_probe::sometimes;
 use milena_wire::Str;
-use milena_wire::messages::group_metadata_value::{GroupMetadataValue, MemberMetadata};
 
-use super::member::{Current, Member, State, fit_into_decision, normalized};
+use super::member::{Member, State, fit_into_decision, normalized};
 use super::{Consumer, embedded, record};
-use crate::classic::{CONSUMER, Classic, NEVER};
+use crate::Cluster;
+use crate::classic::{self, Classic, NEVER};
 use crate::cluster::metadata_hash;
 use crate::decision::Decision;
 use crate::membership::Membership;
@@ -78,11 +78,6 @@ impl Consumer {
         let mut converted = Vec::new();
         let mut taken = BTreeSet::new();
         for (member_id, old) in classic.members().iter() {
-            // Members in their first rebalance own nothing, and join again.
-            if old.is_new && old.assignment.is_empty() {
-                continue;
-            }
-
             let (metadata, owned) =
                 embedded::subscription(decision.cluster, old).ok_or(MALFORMED)?;
             let (target, has_own_data) =
@@ -115,68 +110,64 @@ impl Consumer {
         Ok(members)
     }
 
-    /// The record of the group as a classic one, if it should become one now.
-    pub(crate) fn to_classic(&self, decision: &Decision<'_>) -> Option<GroupMetadataValue> {
-        // A classic group has one generation. A member in another epoch could not commit any more,
-        // and the record has no place for the partitions that it is revoking.
-        let generation = self.hard.assignment_epoch;
-        let is_ready =
-            |current: &Current| current.epoch == generation && current.revoking.is_empty();
+    /// Whether each subscribed partition is in a target, and no member has to give up one.
+    pub(crate) fn is_fully_assigned(&self, cluster: &dyn Cluster) -> bool {
+        let mut assigned = BTreeSet::new();
+        for member in self.hard.members.values() {
+            let subscribed = self.subscribed_target(cluster, member);
+            if subscribed != member.target || !member.current.revoking.is_empty() {
+                return false;
+            }
+            assigned.extend(subscribed);
+        }
 
-        let is_due = self.hard.index.classic_members == self.hard.members.len()
+        let names = self.hard.subscribed_topics();
+        let mut topics = names.into_iter().filter_map(|name| cluster.topic(name));
+        topics.all(|topic| (0..topic.partitions).all(|index| assigned.contains(&(topic.id, index))))
+    }
+
+    pub(super) fn has_only_classic_members(&self) -> bool {
+        self.has_members() && self.hard.index.classic_members == self.hard.members.len()
+    }
+
+    /// Whether the group must become a classic one at the end of this decision.
+    pub(crate) fn must_downgrade(&self, decision: &Decision<'_>) -> bool {
+        self.has_only_classic_members()
             && self.hard.members.len() <= decision.settings.max_size
             && decision.config().consumer.allows_downgrade
-            && self
-                .hard
-                .members
-                .values()
-                .all(|member| is_ready(&member.current));
-        if !is_due {
-            return None;
-        }
+    }
 
-        let first = self.hard.members.values().next()?;
-        let common = first
-            .protocols()
-            .iter()
-            .find(|protocol| self.is_common(&protocol.name))?;
+    /// The group as a classic one in `generation`. Members in another epoch must join again.
+    pub(crate) fn to_classic(&self, decision: &mut Decision<'_>, generation: i32) -> Classic {
+        let members = self.hard.members.values();
+        let members = members
+            .map(|member| (member.id.clone(), classic_member(decision.cluster, member)))
+            .collect();
+        Classic::take_over(decision, generation, members, self.hard.is_stable())
+    }
+}
 
-        let mut members = Vec::new();
-        for member in self.hard.members.values() {
-            // JoinGroup has told each member its own first protocol. A client fails if SyncGroup
-            // then names another.
-            let may_sync = self.deadlines.get(&member.id)?.action_until != NEVER;
-            if may_sync && member.protocols().first()?.name != common.name {
-                return None;
-            }
+/// A member of a classic group whose assignment is the target of `member`.
+fn classic_member(cluster: &dyn Cluster, member: &Member) -> classic::Member {
+    let metadata = &member.metadata;
+    let classic = metadata.classic_member_metadata.as_ref();
+    let protocols = member.protocols().iter().map(|protocol| classic::Protocol {
+        name: protocol.name.clone(),
+        metadata: protocol.metadata.clone(),
+    });
 
-            let metadata = &member.metadata;
-            let classic = metadata.classic_member_metadata.as_ref()?;
-            let protocol = member
-                .protocols()
-                .iter()
-                .find(|protocol| protocol.name == common.name)?;
-            members.push(MemberMetadata {
-                member_id: member.id.clone(),
-                group_instance_id: metadata.instance_id.clone(),
-                client_id: metadata.client_id.clone(),
-                client_host: metadata.client_host.clone(),
-                rebalance_timeout: metadata.rebalance_timeout_ms,
-                session_timeout: classic.session_timeout_ms,
-                subscription: protocol.metadata.clone(),
-                assignment: embedded::assignment(decision.cluster, member),
-                ..MemberMetadata::default()
-            });
-        }
-
-        Some(GroupMetadataValue {
-            protocol_type: Str::from(CONSUMER),
-            generation,
-            protocol: Some(common.name.clone()),
-            leader: None,
-            current_state_timestamp: decision.now.wall.get(),
-            members,
-            ..GroupMetadataValue::default()
-        })
+    classic::Member {
+        instance_id: metadata.instance_id.clone(),
+        client_id: metadata.client_id.clone(),
+        client_host: metadata.client_host.clone(),
+        rebalance_timeout: metadata.rebalance_timeout_ms,
+        session_timeout: classic.expect("all members are classic").session_timeout_ms,
+        protocols: protocols.collect(),
+        assignment: embedded::assignment(cluster, member, member.target.iter()),
+        join: None,
+        sync: None,
+        is_new: false,
+        has_synced: true,
+        deadline: NEVER,
     }
 }

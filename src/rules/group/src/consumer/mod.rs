@@ -63,8 +63,8 @@ pub(crate) struct Consumer {
     /// Each member has an entry, once the group is active.
     deadlines: BTreeMap<Str, Deadlines>,
     patterns: Patterns,
-    /// The version of the metadata that the group has looked at last, and when.
-    refreshed: Option<(i64, Instant)>,
+    /// The version of the metadata that the group has looked at last.
+    seen_version: Option<i64>,
     next_check: Instant,
 }
 
@@ -94,7 +94,7 @@ impl Default for Consumer {
             hard: Recorded::default(),
             deadlines: BTreeMap::new(),
             patterns: Patterns::default(),
-            refreshed: None,
+            seen_version: None,
             next_check: NEVER,
         }
     }
@@ -200,7 +200,13 @@ impl Membership for Consumer {
                     failed.insert(member_id.clone(), "did not finish its rebalance in time");
                 }
             }
-            self.remove_members(decision, EventKind::MemberRemoved, &failed);
+            for member in failed {
+                self.remove_members(
+                    decision,
+                    EventKind::MemberRemoved,
+                    &BTreeMap::from([member]),
+                );
+            }
 
             let earliest = self.deadlines.values().map(Deadlines::earliest).min();
             self.next_check = earliest.unwrap_or(NEVER).max(now.after(CHECK_INTERVAL_MIN));

@@ -4,10 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_probe::expensive;
+use milena_types::TopicId;
 use milena_wire::Str;
 
 use super::member::{AWAY, Current, Member, State};
 use super::{Consumer, Partition, record};
+use crate::Cluster;
 use crate::classic::NEVER;
 use crate::decision::Decision;
 
@@ -35,65 +37,76 @@ impl Consumer {
         decision: &mut Decision<'_>,
         member_id: &Str,
         report: &Report,
+        has_new_subscription: bool,
     ) -> bool {
         let member = &self.hard.members[member_id];
         let current = &member.current;
-        let has_arrived = current.state == State::Stable && current.epoch == self.hard.epoch;
-        if has_arrived {
-            return false;
-        }
+        let has_arrived =
+            current.state == State::Stable && current.epoch == self.hard.assignment_epoch;
 
-        let next = if report.may_own_any(&current.revoking) {
-            self.revoking_unsubscribed(decision, member)
+        let next = if !has_arrived && !report.may_own_any(&current.revoking) {
+            self.next_step(
+                current,
+                &self.subscribed_target(decision.cluster, member),
+                report,
+            )
+        } else if has_new_subscription {
+            self.without_unsubscribed(decision.cluster, member, report)
         } else {
-            self.next_step(current, &self.wanted(decision, member), report)
+            return false;
         };
         if next == *current {
             return false;
         }
 
         let is_changed = !next.assigned.keys().eq(current.assigned.keys());
-        let next = Current {
-            previous_epoch: report.epoch,
-            ..next
-        };
         self.write_current(decision, member_id, &next);
         is_changed
     }
 
-    /// The state of a member that is still revoking. It takes no step, but it is not left with
-    /// partitions of topics from which it has unsubscribed.
-    fn revoking_unsubscribed(&self, decision: &Decision<'_>, member: &Member) -> Current {
-        let subscribed: BTreeSet<&str> = self.topics_of(member).map(|name| &**name).collect();
-
+    /// The state of a member that takes no step. It is not left with partitions of topics from
+    /// which it has unsubscribed.
+    fn without_unsubscribed(
+        &self,
+        cluster: &dyn Cluster,
+        member: &Member,
+        report: &Report,
+    ) -> Current {
+        let topics = self.topic_ids_of(cluster, member);
         let mut next = member.current.clone();
-        for (partition @ (topic_id, _), since) in &member.current.assigned {
-            let topic = decision.cluster.topic_by_id(*topic_id);
-            if topic.is_some_and(|topic| !subscribed.contains(topic.name)) {
-                next.assigned.remove(partition);
-                next.revoking.insert(*partition, *since);
-            }
+        let unsubscribed: BTreeMap<Partition, i32> = next
+            .assigned
+            .extract_if(.., |(topic, _), _| !topics.contains(topic))
+            .collect();
+        if unsubscribed.is_empty() {
+            return next;
+        }
+
+        next.previous_epoch = next.epoch;
+        if !next.revoking.is_empty() || report.may_own_any(&unsubscribed) {
+            next.state = State::Unrevoked;
+            next.revoking.extend(unsubscribed);
         }
         next
     }
 
     /// The target of a member, without the topics from which it has unsubscribed since the target
     /// was computed.
-    fn wanted(&self, decision: &Decision<'_>, member: &Member) -> BTreeSet<Partition> {
-        if self.hard.assignment_epoch == self.hard.epoch {
-            return member.target.clone();
-        }
+    pub(super) fn subscribed_target(
+        &self,
+        cluster: &dyn Cluster,
+        member: &Member,
+    ) -> BTreeSet<Partition> {
+        let topics = self.topic_ids_of(cluster, member);
+        let target = member.target.iter().copied();
+        target.filter(|(topic, _)| topics.contains(topic)).collect()
+    }
 
-        let topics: BTreeSet<_> = self
+    fn topic_ids_of(&self, cluster: &dyn Cluster, member: &Member) -> BTreeSet<TopicId> {
+        let topics = self
             .topics_of(member)
-            .filter_map(|name| Some(decision.cluster.topic(name)?.id))
-            .collect();
-        member
-            .target
-            .iter()
-            .filter(|(topic, _)| topics.contains(topic))
-            .copied()
-            .collect()
+            .filter_map(|name| cluster.topic(name));
+        topics.map(|topic| topic.id).collect()
     }
 
     /// The state of a member that has revoked all that it was asked to.
@@ -109,20 +122,12 @@ impl Consumer {
             .partition(|(partition, _)| wanted.contains(partition));
 
         if report.may_own_any(&revoking) {
-            // The epoch rises with each release, so that late commits for the released partitions
-            // are refused. It stays below the epoch of the assignment until the member has revoked
-            // everything, and never falls.
-            let has_released = !current.revoking.is_empty();
-            let raised = current.epoch.saturating_add(i32::from(has_released));
-            let epoch = raised
-                .min(self.hard.assignment_epoch - 1)
-                .max(current.epoch);
             return Current {
-                epoch,
+                epoch: current.epoch,
+                previous_epoch: current.epoch,
                 state: State::Unrevoked,
                 assigned,
                 revoking,
-                ..*current
             };
         }
 
@@ -141,10 +146,10 @@ impl Consumer {
 
         Current {
             epoch: self.hard.assignment_epoch,
+            previous_epoch: current.epoch,
             state,
             assigned,
             revoking: BTreeMap::new(),
-            ..*current
         }
     }
 

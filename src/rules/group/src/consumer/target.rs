@@ -8,38 +8,39 @@ use milena_probe::expensive;
 use milena_wire::Str;
 
 use super::assignors::{Subscriber, Topic, assign, is_complete};
+use super::member::Metadata;
 use super::state::FIRST_EPOCH;
 use super::{Consumer, Member, record};
 use crate::cluster::metadata_hash;
 use crate::decision::Decision;
 
 impl Consumer {
-    /// Begins a new group epoch if a member `is_changed` or the topics are, and computes the target
-    /// assignment if it is due.
+    /// Begins a new group epoch if a member `is_changed` or the topics are.
+    pub(super) fn update_epoch(&mut self, decision: &mut Decision<'_>, is_changed: bool) {
+        let version = Some(decision.cluster.version());
+        if !is_changed && self.seen_version == version {
+            return;
+        }
+        self.seen_version = version;
+
+        let used = self.hard.index.subscribed.patterns.clone();
+        self.patterns.follow(decision, &mut self.hard, used);
+        let has_other_matches = self.patterns.resolve(decision, &mut self.hard);
+        if is_changed {
+            self.next_epoch(decision);
+        } else if has_other_matches || self.hash(decision) != self.hard.metadata_hash {
+            decision.record_change_of_topics();
+            self.next_epoch(decision);
+        }
+    }
+
+    /// Computes the target assignment if it is due.
     pub(super) fn update_target(
         &mut self,
         decision: &mut Decision<'_>,
         config: &ConsumerGroupConfig,
-        is_changed: bool,
     ) {
-        let version = decision.cluster.version();
-        let now = decision.time();
         let may_assign = !decision.is_recent(self.hard.assigned_at, config.assignment_interval);
-
-        let is_stale = decision.is_stale(self.refreshed);
-        if is_changed || is_stale || (may_assign && self.hard.assignment_epoch < self.hard.epoch) {
-            self.refreshed = Some((version, now));
-            let used = self.hard.index.subscribed.patterns.clone();
-            self.patterns.follow(decision, &mut self.hard, used);
-            let has_other_matches = self.patterns.resolve(decision, &mut self.hard);
-            if is_changed {
-                self.next_epoch(decision);
-            } else if has_other_matches || self.hash(decision) != self.hard.metadata_hash {
-                decision.record_change_of_topics();
-                self.next_epoch(decision);
-            }
-        }
-
         if may_assign && self.hard.assignment_epoch < self.hard.epoch {
             self.compute_target(decision, self.assignor(config));
         }
@@ -58,10 +59,11 @@ impl Consumer {
         self.write_next_epoch(decision, hash);
     }
 
-    /// Whether the group is new, and no member names or matches a topic yet. Its empty assignment
+    /// Whether the group is new, and its patterns have matched no topic yet. Its empty assignment
     /// is still right, so it stays in its first epoch, as in Kafka.
     fn waits_for_first_topic(&self) -> bool {
         self.hard.epoch == FIRST_EPOCH
+            && !self.hard.index.subscribed.patterns.is_empty()
             && self.hard.index.owned.is_empty()
             && self.hard.subscribed_topics().is_empty()
     }
@@ -73,25 +75,27 @@ impl Consumer {
         self.hard.write(decision, record);
     }
 
-    /// The assignor that most members ask for; of several, the first in the broker's list.
+    /// The assignor that most members ask for.
     pub(super) fn assignor(&self, config: &ConsumerGroupConfig) -> Assignor {
-        let votes = |assignor: &Assignor| {
-            let name = Some(assignor.name());
-            self.hard
-                .members
-                .values()
-                .filter(|member| member.metadata.server_assignor.as_deref() == name)
-                .count()
-        };
+        elect(config, |assignor| self.votes(assignor))
+    }
 
-        // Of equal elements, `max_by_key` returns the last.
-        config
-            .assignors
-            .iter()
-            .copied()
-            .rev()
-            .max_by_key(votes)
-            .unwrap_or(Assignor::Uniform)
+    /// Whether the group gets another assignor when the metadata of one member change.
+    pub(super) fn changes_assignor(
+        &self,
+        config: &ConsumerGroupConfig,
+        before: &Metadata,
+        after: &Metadata,
+    ) -> bool {
+        let votes_after =
+            |assignor| self.votes(assignor) + vote(after, assignor) - vote(before, assignor);
+        before.server_assignor != after.server_assignor
+            && elect(config, votes_after) != self.assignor(config)
+    }
+
+    fn votes(&self, assignor: Assignor) -> usize {
+        let members = self.hard.members.values();
+        members.map(|member| vote(&member.metadata, assignor)).sum()
     }
 
     /// The topics of a member. One that it names and that its pattern matches comes twice.
@@ -175,4 +179,16 @@ impl Consumer {
             ),
         );
     }
+}
+
+fn vote(member: &Metadata, assignor: Assignor) -> usize {
+    usize::from(member.server_assignor.as_deref() == Some(assignor.name()))
+}
+
+/// The assignor with the most `votes`; of several, the first in the broker's list.
+fn elect(config: &ConsumerGroupConfig, votes: impl Fn(Assignor) -> usize) -> Assignor {
+    // Of equal elements, `max_by_key` returns the last.
+    let assignors = config.assignors.iter().copied().rev();
+    let winner = assignors.max_by_key(|assignor| votes(*assignor));
+    winner.unwrap_or(Assignor::Uniform)
 }

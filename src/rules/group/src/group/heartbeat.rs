@@ -46,11 +46,11 @@ impl Group {
                     (ErrorCode::GroupIdNotFound, message)
                 })?;
 
-            // The classic assignment may be out of date or incomplete. So the epoch must rise even
-            // if the member is refused, or only replaces a static member.
+            // A member that only replaces a static one raises no epoch. If the upgrade has
+            // interrupted a rebalance, some partitions would then never get an owner.
             let classic_epoch = group.epoch();
             let response = group.heartbeat(decision, config, caller, request);
-            if group.epoch() == classic_epoch {
+            if group.epoch() == classic_epoch && !group.is_fully_assigned(decision.cluster) {
                 group.next_epoch(decision);
             }
 
@@ -61,8 +61,9 @@ impl Group {
         let is_classic = self.typed.is_none();
         match self.consumer() {
             Some(group) => {
+                let epoch = group.epoch();
                 let response = group.heartbeat(decision, config, caller, request);
-                self.downgrade_if_due(decision);
+                self.downgrade_if_due(decision, epoch);
                 response
             }
             // The removal of this member may have caused a downgrade, and the other error would
@@ -84,10 +85,6 @@ impl Group {
         decision: &mut Decision<'_>,
         request: &HeartbeatRequest,
     ) -> Result<(), ErrorCode> {
-        // A timeout that removes the last member of the consumer protocol leaves the downgrade to
-        // this request, since a failover may keep only the first records of a timeout.
-        self.downgrade_if_due(decision);
-
         match self.consumer() {
             Some(group) => group.classic_heartbeat(decision, request),
             None => self.classic.heartbeat(decision, request),

@@ -4,12 +4,12 @@ mod heartbeat;
 pub(crate) mod offsets;
 pub(crate) mod typed;
 
-use bytes::Bytes;
 use milena_probe::sometimes;
 use milena_types::{ErrorCode, Instant, ProducerId};
 use milena_wire::Str;
 use milena_wire::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
-use milena_wire::messages::group_metadata_value::GroupMetadataValue;
+use milena_wire::messages::leave_group_request::MemberIdentity;
+use milena_wire::messages::leave_group_response::MemberResponse;
 use milena_wire::messages::list_groups_response::ListedGroup;
 
 use crate::classic::{Classic, Join, NEVER, Phase, join_error};
@@ -30,7 +30,7 @@ pub(crate) struct Group {
     /// to be applied.
     pub is_ahead_of_record: bool,
     pub offsets: Offsets,
-    /// Whether the group has had an offset since it was last deleted. It then exists until its own
+    /// Whether the group has had a commit since it was last deleted. It then exists until its own
     /// tombstone, so a clean-up can delete a topic first and the topic's group afterwards.
     pub has_had_offsets: bool,
     /// When the index of deadlines lists the group.
@@ -100,7 +100,9 @@ impl Group {
     pub(crate) fn expire(&mut self, decision: &mut Decision<'_>) {
         self.classic.expire(decision);
         if let Some(typed) = &mut self.typed {
+            let epoch = typed.epoch();
             typed.expire(decision);
+            self.downgrade_if_due(decision, epoch);
         }
     }
 
@@ -123,10 +125,11 @@ impl Group {
     /// Handles a JoinGroup request. An empty group of another type becomes a classic one.
     pub(crate) fn join(&mut self, decision: &mut Decision<'_>, join: Join) {
         if let Some(group) = self.consumer().filter(|group| group.has_members()) {
+            let epoch = group.epoch();
             let result = group.classic_join(decision, &join);
             let reply = result.unwrap_or_else(|code| join_error(&Str::new(), code));
             decision.reply(join.token, reply);
-            return self.downgrade_if_due(decision);
+            return self.downgrade_if_due(decision, epoch);
         }
 
         if let Some(typed) = &self.typed
@@ -136,39 +139,53 @@ impl Group {
             return decision.reply(join.token, reply);
         }
 
-        self.classic.join(decision, join);
-
-        // The classic group begins with its first member. A client that is refused, or only asks
-        // for an id, leaves nothing in the log.
-        if !self.classic.is_empty() && !self.classic.is_recorded {
-            let empty = Classic::default().to_record(decision.now.wall, |_, _| Bytes::new());
-            self.classic.is_recorded = true;
-            self.record_as_classic(decision, empty);
+        // A client without an id begins the classic group, even if it is refused.
+        if !self.classic.is_recorded && join.request.member_id.is_empty() {
+            self.record_as_classic(decision);
         }
+        self.classic.join(decision, join);
     }
 
-    /// Makes a consumer group a classic one if it has only classic members, and they are ready.
-    fn downgrade_if_due(&mut self, decision: &mut Decision<'_>) {
+    /// Handles a LeaveGroup request. Returns a result for each of `members`.
+    pub(crate) fn leave(
+        &mut self,
+        decision: &mut Decision<'_>,
+        members: &[MemberIdentity],
+    ) -> Vec<MemberResponse> {
         let Some(group) = self.consumer() else {
-            return;
-        };
-        let Some(value) = group.to_classic(decision) else {
-            return;
+            return self.classic.leave(decision, members);
         };
 
-        sometimes!("a consumer group with members became a classic group");
-        let is_stable = group.hard_state().is_stable();
-        self.classic = Classic::take_over(decision, &value, is_stable);
-        self.record_as_classic(decision, value);
+        let epoch = group.epoch();
+        let results = group.classic_leave(decision, members);
+        self.downgrade_if_due(decision, epoch);
+        results
+    }
+
+    /// Makes a consumer group a classic one if it has only classic members. Its generation is the
+    /// group `epoch` before this decision, so members that were up to date can still commit.
+    fn downgrade_if_due(&mut self, decision: &mut Decision<'_>, epoch: i32) {
+        if let Some(group) = self.consumer()
+            && group.must_downgrade(decision)
+        {
+            sometimes!("a consumer group with members became a classic group");
+            self.classic = group.to_classic(decision, epoch);
+            self.record_as_classic(decision);
+        }
     }
 
     /// Writes the first record of the classic group, and ends the group of another type.
-    fn record_as_classic(&mut self, decision: &mut Decision<'_>, value: GroupMetadataValue) {
+    fn record_as_classic(&mut self, decision: &mut Decision<'_>) {
         if let Some(typed) = self.typed.take() {
             typed.delete(decision);
         }
+
+        let group = &mut self.classic;
+        group.is_recorded = true;
+        group.since = decision.now.wall;
+        let record = group.to_record(group.since, |_, member| member.assignment.clone());
         self.is_ahead_of_record = true;
-        decision.write_classic(Some(value));
+        decision.write_classic(Some(record));
     }
 
     /// Deletes the group with its offsets, unless it has members.

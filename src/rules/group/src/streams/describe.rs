@@ -184,7 +184,7 @@ fn described_member(member_id: &Str, member: &Member, session: &Session) -> desc
             .collect(),
         task_offsets: described_offsets(&session.offsets),
         task_end_offsets: described_offsets(&session.end_offsets),
-        assignment: described_assignment(&member.current.tasks(&member.target)),
+        assignment: described_assignment(&member.current.tasks()),
         target_assignment: described_assignment(&member.target),
         ..Default::default()
     }

@@ -55,24 +55,37 @@ impl Streams {
 
         match topology {
             Some(topology) => self.admit(decision, request, topology)?,
-            None => self.check_progress(request, owned.as_ref())?,
+            None => {
+                self.check_epoch(request, owned.as_ref())?;
+                self.check_tasks(decision, member_id, owned.as_ref())?;
+            }
         }
+        let restarts_alone = self.hard.members.len() == 1
+            && self
+                .hard
+                .members
+                .get(member_id)
+                .is_some_and(|member| member.current.epoch == AWAY);
 
         let has_changed = self.update_member(decision, caller, request);
         self.update_epoch(decision, has_changed);
         self.update_target(decision);
-        let known_epoch = self.hard.members[member_id].current.epoch;
         let has_new_tasks = self.reconcile(decision, request, owned.as_ref());
         self.next_check = self.next_check.min(self.sessions[member_id].deadline());
         self.take_shutdown(decision, request);
 
         // Members report their tasks after every error, which may be a lost reply with an
-        // assignment. So a member that reports another epoch or other tasks is told its own again.
+        // assignment. So a member that reports other tasks is told its own again.
         let member = &self.hard.members[member_id];
         let is_behind = request.member_epoch == JOIN
-            || request.member_epoch != known_epoch
-            || owned.is_some_and(|owned| owned != member.current.tasks(&member.target));
+            || owned.is_some_and(|owned| owned != member.current.tasks());
         let response = self.response(decision, caller, request, has_new_tasks || is_behind);
+
+        // Between a static member and its successor, such a group was empty.
+        if restarts_alone {
+            self.shutdown_by = None;
+        }
+
         let missing_topics = self
             .layout
             .as_ref()
@@ -89,14 +102,18 @@ impl Streams {
         decision: &mut Decision<'_>,
         request: &StreamsGroupHeartbeatRequest,
     ) -> Result<StreamsHeartbeatReply, Refusal> {
-        let member = self.sender(request)?;
-        let assigned = member.current.kept(&member.target);
-        let member_id = request.member_id.clone();
-        let member_epoch = request.member_epoch;
+        // A thread that has failed may have been removed before it could say so.
         self.take_shutdown(decision, request);
 
+        let member = self.sender(request)?;
+        let member_id = request.member_id.clone();
+        let member_epoch = request.member_epoch;
         if member_epoch == AWAY {
-            // A static member keeps its tasks for its successor.
+            // A static member keeps its tasks for its successor, which has them from its join on.
+            let mut assigned = member.current.assigned.clone();
+            for held in assigned.values_mut() {
+                held.since = JOIN;
+            }
             let away = Current {
                 epoch: AWAY,
                 previous_epoch: AWAY,
@@ -143,42 +160,57 @@ impl Streams {
             .ok_or_else(unknown)
     }
 
-    /// Checks the epoch and the tasks that a member reports.
-    fn check_progress(
+    /// Checks the epoch that a member reports.
+    fn check_epoch(
         &self,
         request: &StreamsGroupHeartbeatRequest,
         owned: Option<&Tasks>,
     ) -> Result<(), Refusal> {
         let current = &self.sender(request)?.current;
         let epoch = request.member_epoch;
-        let mut unassigned = owned
-            .into_iter()
-            .flat_map(Tasks::keys)
-            .filter(|task| current.get(task).is_none());
+        if epoch == current.epoch {
+            return Ok(());
+        }
 
-        if epoch != current.epoch {
-            // If the reply with the new epoch was lost, the member is still in its previous epoch.
-            // It may go on if it reports only tasks that are still its own.
-            let has_lost_reply =
-                epoch == current.previous_epoch && owned.is_some() && unassigned.next().is_none();
-            if has_lost_reply {
-                reachable!("group: a member of a streams group had missed its new epoch");
-                return Ok(());
-            }
+        // If the reply with the new epoch was lost, the member is still in its previous epoch. It
+        // may go on if it reports only tasks that are still assigned to it.
+        let has_lost_reply = epoch < current.epoch
+            && epoch == current.previous_epoch
+            && owned.is_some_and(|owned| {
+                owned
+                    .iter()
+                    .all(|(task, role)| current.is_assigned(task, *role))
+            });
+        if has_lost_reply {
+            reachable!("group: a member of a streams group had missed its new epoch");
+            return Ok(());
+        }
 
-            reachable!("group: a member of a streams group was fenced");
-            let relation = if epoch > current.epoch {
-                "greater"
-            } else {
-                "smaller"
-            };
-            let problem = format!(
-                "The streams group member has a {relation} member epoch ({epoch}) than the one \
-                 known by the group coordinator ({}). The member must abandon all its partitions \
-                 and rejoin.",
-                current.epoch
-            );
-            return Err((ErrorCode::FencedMemberEpoch, problem));
+        reachable!("group: a member of a streams group was fenced");
+        let relation = if epoch > current.epoch {
+            "greater"
+        } else {
+            "smaller"
+        };
+        let problem = format!(
+            "The streams group member has a {relation} member epoch ({epoch}) than the one \
+             known by the group coordinator ({}). The member must abandon all its partitions \
+             and rejoin.",
+            current.epoch
+        );
+        Err((ErrorCode::FencedMemberEpoch, problem))
+    }
+
+    /// Checks that the topology has the tasks that a member reports. A task of its own may have
+    /// vanished with its partition, and is revoked like any other.
+    fn check_tasks(
+        &self,
+        decision: &Decision<'_>,
+        member_id: &Str,
+        owned: Option<&Tasks>,
+    ) -> Result<(), Refusal> {
+        if let Some(topology) = &self.hard.topology {
+            topology.check_runnable(decision.cluster)?;
         }
 
         // The tasks of the topology are known only when its topics are ready.
@@ -189,6 +221,9 @@ impl Streams {
             return Ok(());
         }
 
+        let current = &self.hard.members[member_id].current;
+        let reported = owned.into_iter().flat_map(Tasks::keys);
+        let unassigned = reported.filter(|task| current.get(task).is_none());
         for Task {
             subtopology,
             partition,
@@ -236,7 +271,9 @@ impl Streams {
         match &self.hard.topology {
             None => self.write_topology(decision, topology),
             // A member with an older topology is told so in each reply.
-            Some(known) if *known == topology || topology.epoch() < known.epoch() => {}
+            Some(known) if *known == topology || topology.epoch() < known.epoch() => {
+                known.check_runnable(decision.cluster)?;
+            }
             Some(_) => {
                 let problem = "The group has another topology, which cannot be changed: use a new \
                                application.id, or stop all members and delete the group.";
@@ -277,9 +314,16 @@ impl Streams {
             .map(|member| &member.profile);
         let before = known.cloned().unwrap_or_else(|| Member::default().profile);
         let profile = updated(before, caller, request);
-        let has_changed = known.is_none_or(|known| {
-            known.process_id != profile.process_id || known.client_tags != profile.client_tags
-        });
+        let has_changed = match known {
+            // A static member may restart on another host without a new epoch.
+            Some(known) if request.instance_id.is_some() => {
+                known.process_id != profile.process_id
+                    || known.client_tags != profile.client_tags
+                    || known.rack_id != profile.rack_id
+                    || known.topology_epoch != profile.topology_epoch
+            }
+            _ => known != Some(&profile),
+        };
 
         if known.is_none() {
             let member = NamedMember {
@@ -413,15 +457,14 @@ impl Streams {
         }
 
         let is_free = |task: &Task, role| self.is_free_for(member_id, task, role);
-        let mut next = member
+        let next = member
             .current
             .step(self.hard.target_epoch, &member.target, owned, is_free);
         if next == member.current {
             return false;
         }
 
-        let has_new_tasks = next.tasks(&member.target) != member.current.tasks(&member.target);
-        next.previous_epoch = request.member_epoch;
+        let has_new_tasks = next.tasks() != member.current.tasks();
         self.write_current(decision, member_id, &next);
         has_new_tasks
     }
@@ -477,7 +520,7 @@ impl Streams {
             ..Default::default()
         };
         let [active_tasks, standby_tasks, warmup_tasks] = if with_tasks {
-            to_lists(&member.current.tasks(&member.target), ids).map(Some)
+            to_lists(&member.current.tasks(), ids).map(Some)
         } else {
             [None, None, None]
         };

@@ -79,13 +79,7 @@ impl Layout {
 
     /// Sets the tasks, or the missing topics. The error says why the topology cannot run yet.
     fn fill(&mut self, topology: &Topology, cluster: &dyn Cluster) -> Result<(), Status> {
-        let sources = topology
-            .subtopologies()
-            .iter()
-            .flat_map(|subtopology| &subtopology.source_topics);
-        let absent: BTreeSet<&Str> = sources
-            .filter(|name| cluster.topic(name).is_none())
-            .collect();
+        let absent = topology.missing_sources(cluster);
         if !absent.is_empty() {
             let detail = format!("Source topics {} are missing.", named(absent.into_iter()));
             return Err(StatusCode::MissingSourceTopics.with(detail));

@@ -44,10 +44,11 @@ pub(super) struct Held {
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(super) struct Current {
     pub epoch: i32,
-    /// The epoch that the member still has if the last replies were lost.
+    /// The epoch before its last step, which the member still has if that reply was lost.
     pub previous_epoch: i32,
     pub assigned: BTreeMap<Task, Held>,
-    /// The tasks that the member must give up before it gets others.
+    /// The tasks that the member must give up before it gets others. An active one may already be
+    /// assigned as a standby.
     pub revoking: BTreeMap<Task, Held>,
     /// Whether other members still have tasks of this member's target.
     pub is_waiting: bool,
@@ -63,32 +64,16 @@ impl Current {
         self.assigned.iter().chain(&self.revoking)
     }
 
+    /// How the member has `task`. One that is becoming a standby is still active.
     pub(super) fn get(&self, task: &Task) -> Option<&Held> {
-        self.assigned.get(task).or_else(|| self.revoking.get(task))
-    }
-
-    /// The assigned tasks, and as standbys those that the member only has to stop running.
-    ///
-    /// The log has the latter only as revoked. A coordinator of an earlier release would take an
-    /// assigned standby for released, and give the task to a second member.
-    pub(super) fn kept(&self, target: &Tasks) -> BTreeMap<Task, Held> {
-        let mut kept = self.assigned.clone();
-        for (task, &held) in &self.revoking {
-            if held.role == Role::Active
-                && let Some(&role) = target.get(task)
-                && role != Role::Active
-            {
-                kept.insert(task.clone(), Held { role, ..held });
-            }
-        }
-        kept
+        self.revoking.get(task).or_else(|| self.assigned.get(task))
     }
 
     /// The tasks that the member is told to have.
-    pub(super) fn tasks(&self, target: &Tasks) -> Tasks {
-        self.kept(target)
-            .into_iter()
-            .map(|(task, held)| (task, held.role))
+    pub(super) fn tasks(&self) -> Tasks {
+        let assigned = self.assigned.iter();
+        assigned
+            .map(|(task, held)| (task.clone(), held.role))
             .collect()
     }
 
@@ -101,36 +86,35 @@ impl Current {
         owned: Option<&Tasks>,
         is_free: impl Fn(&Task, Role) -> bool,
     ) -> Current {
-        if self.may_own_revoked(target, owned) {
+        if self.may_own_revoked(owned) {
             return self.clone();
         }
 
         let mut next = Current {
             epoch: self.epoch,
-            previous_epoch: self.previous_epoch,
+            previous_epoch: self.epoch,
             ..Current::default()
         };
 
         // A task that only changes its role stays with the member. A client would otherwise close
         // the task, and lose the state that it has in memory.
-        let mut kept = self.kept(target);
-        for (task, &role) in owned.into_iter().flatten() {
-            if self.is_wanted_back(task, role, target) {
-                let held = self.revoking[task];
-                kept.insert(task.clone(), Held { role, ..held });
+        for (task, &held) in &self.assigned {
+            let kept_role = match target.get(task) {
+                Some(Role::Active) => Some(held.role),
+                Some(&role) if role == held.role || is_free(task, role) => Some(role),
+                _ => None,
+            };
+            if let Some(role) = kept_role {
+                next.assigned.insert(task.clone(), Held { role, ..held });
+            }
+
+            let must_stop = held.role == Role::Active && kept_role != Some(Role::Active);
+            if must_stop || kept_role.is_none() {
+                next.revoking.insert(task.clone(), held);
             }
         }
-        for (task, held) in kept {
-            match target.get(&task) {
-                Some(Role::Active) => next.assigned.insert(task, held),
-                Some(&role) if held.role != Role::Active => {
-                    next.assigned.insert(task, Held { role, ..held })
-                }
-                _ => next.revoking.insert(task, held),
-            };
-        }
 
-        if next.may_own_revoked(target, owned) {
+        if next.may_own_revoked(owned) {
             // The epoch rises with each release, so that late commits for the released tasks are
             // refused.
             let has_released = !self.revoking.is_empty();
@@ -147,7 +131,8 @@ impl Current {
                 continue;
             }
 
-            if is_free(task, role) {
+            // A task that the member has just given up is free from its next heartbeat on.
+            if is_free(task, role) && !self.revoking.contains_key(task) {
                 let held = Held {
                     role,
                     since: target_epoch,
@@ -161,32 +146,21 @@ impl Current {
         next
     }
 
-    fn is_assigned(&self, task: &Task, role: Role) -> bool {
+    pub(super) fn is_assigned(&self, task: &Task, role: Role) -> bool {
         self.assigned
             .get(task)
             .is_some_and(|held| held.role == role)
     }
 
-    /// Whether a member that reports `task` in `role` has turned it into a standby, while the
-    /// target has made it active again.
-    fn is_wanted_back(&self, task: &Task, role: Role, target: &Tasks) -> bool {
-        let was_active = self
-            .revoking
-            .get(task)
-            .is_some_and(|held| held.role == Role::Active);
-        was_active && role == Role::Standby && target.get(task) == Some(&Role::Active)
-    }
-
     /// Whether a member that reports `owned` may still have something that it must give up.
-    fn may_own_revoked(&self, target: &Tasks, owned: Option<&Tasks>) -> bool {
+    fn may_own_revoked(&self, owned: Option<&Tasks>) -> bool {
         let Some(owned) = owned else {
             return !self.revoking.is_empty();
         };
-        let told = self.tasks(target);
         owned.iter().any(|(task, role)| {
-            self.revoking.contains_key(task)
-                && told.get(task) != Some(role)
-                && !self.is_wanted_back(task, *role, target)
+            self.revoking
+                .get(task)
+                .is_some_and(|held| held.role == *role)
         })
     }
 }

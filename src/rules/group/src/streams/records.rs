@@ -153,13 +153,6 @@ impl Streams {
             member_id: member_id.clone(),
         };
 
-        assert!(
-            current
-                .revoking
-                .keys()
-                .all(|task| !current.assigned.contains_key(task)),
-            "earlier releases misread a task that is both assigned and revoked"
-        );
         let state = if !current.revoking.is_empty() {
             UNREVOKED_TASKS
         } else if current.is_waiting {

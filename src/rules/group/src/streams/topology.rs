@@ -1,16 +1,17 @@
-//! The topology of an application: its subtopologies and the topics between them. The checks here
-//! do not depend on the cluster.
+//! The topology of an application: its subtopologies and the topics between them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use milena_types::TopicName;
 use milena_types::internal_topics::{CLUSTER_METADATA, is_internal};
+use milena_types::{ErrorCode, TopicName};
 use milena_wire::messages::streams_group_heartbeat_request as request;
 use milena_wire::messages::streams_group_topology_value::{
     CopartitionGroup, StreamsGroupTopologyValue, Subtopology, TopicConfig, TopicInfo,
 };
 use milena_wire::{Str, encode};
 
+use super::Refusal;
+use crate::Cluster;
 use crate::text::Quoted;
 
 /// The largest record of a topology. It must fit into a batch.
@@ -29,6 +30,8 @@ pub(crate) struct Topology {
     pub value: StreamsGroupTopologyValue,
     /// The subtopology that reads each source or repartition topic.
     pub readers: BTreeMap<Str, Str>,
+    /// Why no cluster could run the topology.
+    flaw: Option<String>,
 }
 
 impl Topology {
@@ -45,10 +48,44 @@ impl Topology {
             }
         }
 
-        Topology { value, readers }
+        let mut topology = Topology {
+            value,
+            readers,
+            flaw: None,
+        };
+        topology.flaw = topology.find_flaw();
+        topology
     }
 
-    /// The topology in a request, or why no cluster could run it.
+    fn find_flaw(&self) -> Option<String> {
+        for subtopology in self.subtopologies() {
+            if inputs(subtopology).next().is_none() {
+                let id = Quoted(&subtopology.subtopology_id);
+                return Some(format!("Subtopology {id} reads no topic."));
+            }
+        }
+        self.repartition_counts(|_| 1).err()
+    }
+
+    /// Refuses a topology that no cluster could run, once its source topics exist.
+    pub(crate) fn check_runnable(&self, cluster: &dyn Cluster) -> Result<(), Refusal> {
+        match &self.flaw {
+            Some(flaw) if self.missing_sources(cluster).is_empty() => {
+                Err((ErrorCode::StreamsInvalidTopology, flaw.clone()))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn missing_sources(&self, cluster: &dyn Cluster) -> BTreeSet<&Str> {
+        let subtopologies = self.subtopologies().iter();
+        let sources = subtopologies.flat_map(|subtopology| &subtopology.source_topics);
+        sources
+            .filter(|name| cluster.topic(name).is_none())
+            .collect()
+    }
+
+    /// The topology in a request, or why it is malformed.
     pub(super) fn from_request(sent: &request::Topology) -> Result<Topology, String> {
         let subtopologies = sent
             .subtopologies
@@ -79,8 +116,6 @@ impl Topology {
             }
         }
 
-        // Fails if no source topic leads to a repartition topic.
-        topology.repartition_counts(|_| 1)?;
         Ok(topology)
     }
 
@@ -183,9 +218,6 @@ pub(super) fn picked<'a, T>(items: &'a [T], indexes: &'a [i16]) -> impl Iterator
 fn check(subtopology: &Subtopology) -> Result<(), String> {
     if subtopology.subtopology_id.len() > SUBTOPOLOGY_ID_MAX {
         return Err(format!("has an id of more than {SUBTOPOLOGY_ID_MAX} bytes"));
-    }
-    if inputs(subtopology).next().is_none() {
-        return Err("reads no topic".to_owned());
     }
 
     let changelogs = subtopology

@@ -98,6 +98,8 @@ struct Life {
     owned: BTreeSet<i32>,
     /// The partitions that it has revoked, each with its epoch at that time.
     revoked: BTreeMap<i32, i32>,
+    /// The heartbeats in `epoch` whose results it has not learnt.
+    unheard: u32,
 }
 
 /// What a successful heartbeat returns.
@@ -156,6 +158,11 @@ impl Member {
         } = self.heartbeat(connection).await?;
         let life = &mut self.life;
         life.owned.extend(&assigned);
+        life.unheard = if epoch == life.epoch {
+            life.unheard - 1
+        } else {
+            0
+        };
         life.epoch = epoch;
         life.topic_id = topic_id;
         life.assigned = assigned;
@@ -216,6 +223,11 @@ impl Member {
     /// Sends a heartbeat. A member that learns that it was removed begins again.
     async fn heartbeat(&mut self, connection: &RpcClient) -> Option<Answer> {
         let member = self.life.id.clone();
+
+        // A coordinator forgives one missed step, and not two.
+        let may_have_missed_two_steps = self.life.unheard >= 2;
+        self.life.unheard += 1;
+
         let Ok(response) = connection.call(&self.request()).await else {
             match self.life.epoch {
                 0 => self.begin_again(),
@@ -239,6 +251,7 @@ impl Member {
                     assigned: partitions.into_iter().collect(),
                 });
             }
+            ErrorCode::FencedMemberEpoch if may_have_missed_two_steps => {}
             ErrorCode::FencedMemberEpoch => self.report(OfHeartbeats::Fenced { member }),
             ErrorCode::UnknownMemberId | ErrorCode::GroupIdNotFound => {}
             _ => return None,

@@ -1,5 +1,7 @@
 //! OffsetCommit: which clients may commit, and the records.
 
+use std::borrow::Cow;
+
 use milena_types::{ErrorCode, TopicId};
 use milena_wire::Str;
 use milena_wire::messages::offset_commit_request::{
@@ -42,7 +44,10 @@ impl Group {
         match &self.typed {
             Some(_) if self.is_share() => return Err(ErrorCode::GroupIdNotFound),
             Some(typed) if generation < 0 && !typed.has_members() => return Ok(()),
-            Some(typed) => return typed.check_commit(request, CommitKind::Plain { version }),
+            Some(typed) => {
+                return typed
+                    .check_commit(&storable(decision, request), CommitKind::Plain { version });
+            }
             None => {}
         }
 
@@ -79,15 +84,14 @@ pub(crate) fn commit(
 
     let metadata_max = decision.settings.offset_metadata_max_bytes;
     answer(request, |topic, topic_id, partition| {
-        let metadata = partition.committed_metadata.clone().unwrap_or_default();
-        if is_too_long(&metadata, metadata_max) {
+        if is_too_long(partition, metadata_max) {
             return Some(ErrorCode::OffsetMetadataTooLarge);
         }
 
         let value = OffsetCommitValue {
             offset: partition.committed_offset,
             leader_epoch: partition.committed_leader_epoch,
-            metadata,
+            metadata: partition.committed_metadata.clone().unwrap_or_default(),
             commit_timestamp: now,
             expire_timestamp: expires_at,
             // The version of the record that has a time of expiry has no topic id.
@@ -144,7 +148,28 @@ fn answer(
     }
 }
 
-/// Kafka counts the length in UTF-16 units, although its setting speaks of bytes.
-fn is_too_long(metadata: &Str, max: usize) -> bool {
-    metadata.as_bytes().len() > max && metadata.encode_utf16().count() > max
+/// `request` without the offsets that are refused for their metadata, whoever owns the partition.
+pub(super) fn storable<'a>(
+    decision: &Decision<'_>,
+    request: &'a OffsetCommitRequest,
+) -> Cow<'a, OffsetCommitRequest> {
+    let max = decision.settings.offset_metadata_max_bytes;
+    let mut partitions = request.topics.iter().flat_map(|topic| &topic.partitions);
+    if !partitions.any(|partition| is_too_long(partition, max)) {
+        return Cow::Borrowed(request);
+    }
+
+    let mut request = request.clone();
+    for topic in &mut request.topics {
+        topic
+            .partitions
+            .retain(|partition| !is_too_long(partition, max));
+    }
+    Cow::Owned(request)
+}
+
+/// Kafka counts the length of metadata in UTF-16 units, although its setting speaks of bytes.
+fn is_too_long(partition: &OffsetCommitRequestPartition, max: usize) -> bool {
+    let metadata = partition.committed_metadata.as_ref();
+    metadata.is_some_and(|text| text.as_bytes().len() > max && text.encode_utf16().count() > max)
 }

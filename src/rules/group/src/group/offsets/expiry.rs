@@ -21,7 +21,7 @@ impl Group {
         }
 
         let has_offsets = self.delete_expired_offsets(decision);
-        if has_offsets || self.classic.has_pending_members() {
+        if has_offsets {
             return;
         }
 

@@ -4,7 +4,7 @@ use milena_types::ErrorCode;
 use milena_wire::messages::offset_commit_request::OffsetCommitRequest;
 use milena_wire::messages::offset_commit_response::OffsetCommitResponse;
 
-use super::commit;
+use super::commit::{commit, storable};
 use crate::decision::Decision;
 use crate::group::Group;
 use crate::membership::CommitKind;
@@ -32,6 +32,7 @@ impl Group {
     /// neither.
     pub(crate) fn check_transactional_commit(
         &self,
+        decision: &Decision<'_>,
         request: &OffsetCommitRequest,
         version: i16,
     ) -> Result<(), ErrorCode> {
@@ -51,7 +52,8 @@ impl Group {
         }
 
         if let Some(typed) = &self.typed {
-            return match typed.check_commit(request, CommitKind::Transactional) {
+            return match typed.check_commit(&storable(decision, request), CommitKind::Transactional)
+            {
                 Err(ErrorCode::StaleMemberEpoch) if version < EXACT_ERRORS_SINCE => {
                     Err(ErrorCode::IllegalGeneration)
                 }

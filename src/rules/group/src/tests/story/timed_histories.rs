@@ -18,7 +18,7 @@ const STEP: Duration = Duration::from_millis(10);
 
 #[test]
 fn classic_groups_behave_as_in_kafka() {
-    replay::<Teller>("classic", CLASSIC_DEVIATIONS);
+    replay::<Teller>("classic", &[]);
 }
 
 #[test]
@@ -26,63 +26,12 @@ fn consumer_groups_behave_as_in_kafka() {
     replay::<Teller>("consumer", CONSUMER_DEVIATIONS);
 }
 
-const CLASSIC_DEVIATIONS: &[Deviation] = &[
-    ("when it admits its first member", |found| {
-        let last_change = found.earlier.iter().rfind(|line| line.contains("group="));
-        found.is_within(&["group"])
-            && found.milena.get("group").is_empty()
-            && last_change.is_some_and(|line| line.contains("MEMBER_ID_REQUIRED | group="))
-    }),
-    ("that leaves before it has joined", |found| {
-        let name = format!("{}: ", found.step.0[0]);
-        let mut answers = found.earlier.iter().filter(|line| line.contains(&name));
-        found.step.has("leaves")
-            && answers.all(|line| !line.contains(&format!("{name}generation")))
-            && found.kafka.get("group") == "classic PreparingRebalance"
-            && found.milena.get("group") == found.before.get("group")
-    }),
-];
-
-const CONSUMER_DEVIATIONS: &[Deviation] = &[
-    ("gets UNKNOWN_MEMBER_ID from a classic group", |found| {
+const CONSUMER_DEVIATIONS: &[Deviation] =
+    &[("gets UNKNOWN_MEMBER_ID from a classic group", |found| {
         found.before.get("group") == "classic Empty"
             && found.kafka.get("answer").ends_with("GROUP_ID_NOT_FOUND")
             && found.milena.get("answer").ends_with("UNKNOWN_MEMBER_ID")
-    }),
-    ("that missed responses", |found| {
-        let heartbeat = format!("{} reports", found.step.0[0]);
-        let previous = found
-            .earlier
-            .iter()
-            .rfind(|line| line.starts_with(&heartbeat));
-        let kafka = found.kafka.get("answer");
-        let epoch = found.milena.get("answer").split_once(", assigned");
-        previous.is_some_and(|line| line.contains(" lost "))
-            && epoch
-                .is_some_and(|(epoch, _)| epoch == kafka || kafka.ends_with("FENCED_MEMBER_EPOCH"))
-    }),
-    ("that subscribes again", |found| {
-        let member = format!("member {}", found.step.0[0]);
-        let heartbeat = format!("{} reports", found.step.0[0]);
-        let unsubscribes =
-            |line: &&str| line.starts_with(&heartbeat) && line.contains("topics=other");
-        found.kafka.get("group") == "consumer Assigning"
-            && found.keys() == ["answer", &member].into()
-            && found.kafka.get(&member).contains("has []")
-            && found.earlier.iter().any(unsubscribes)
-    }),
-    ("rises with each release", |found| {
-        let member = format!("member {}", found.step.0[0]);
-        let epoch = found.step.number("epoch", 0);
-        let raised = found
-            .kafka
-            .get(&member)
-            .replace(&format!("epoch {epoch} "), &format!("epoch {} ", epoch + 1));
-        found.step.value("owned").is_some()
-            && found.keys() == ["answer", &member].into()
-            && found.milena.get(&member) == raised
-    }),
-];
+    })];
 
 impl Default for Teller {
     fn default() -> Teller {
