@@ -1,13 +1,12 @@
 """Topics and settings."""
 
-import time
 from typing import Annotated
 
 from ..client import GROUP_SETTINGS, Client
 from ..link import Error, errors
 from ..schema import NO_ID, Message
 from ..servers import LONG_MS
-from .domains import MEMBERS, Flag, Mostly, OneOf, Seldom, VersionOf, step
+from .domains import Flag, Mostly, OneOf, Seldom, VersionOf, step
 
 TOPIC_SETTINGS = 2
 OF_TOPICS = [
@@ -48,7 +47,6 @@ OF_GROUPS = [
     "no.such.key=1",
 ]
 CHANGES = {"set": 0, "delete": 1, "append": 2, "subtract": 3, "replace": 0}
-
 
 Topic = Annotated[str, Mostly("a", "b")]
 Change = Annotated[str, OneOf("set", "set", *CHANGES)]

@@ -27,7 +27,7 @@ impl Groups {
                 is_committed,
                 ..
             } => {
-                self.end_transaction(transaction.producer_id, *is_committed);
+                self.end_transaction(transaction.producer_id, *is_committed, position);
             }
         }
     }
@@ -75,11 +75,11 @@ impl Groups {
                     self.forget_if_unused(&key.group);
                 }
             }
-            other => self.apply_typed(other),
+            other => self.apply_typed(other, position),
         }
     }
 
-    fn apply_typed(&mut self, record: &GroupRecord) {
+    fn apply_typed(&mut self, record: &GroupRecord, position: Offset) {
         let Some(TypedRecord {
             group_id,
             group_type,
@@ -90,6 +90,7 @@ impl Groups {
             return;
         };
 
+        self.note_member_change(group_id, position);
         if self.is_active && !ends_group {
             // `Recorded::write` has applied the record during its decision.
             return;
@@ -126,6 +127,7 @@ impl Groups {
         producer: Option<ProducerId>,
         position: Offset,
     ) {
+        self.note_offset_change(group_id, topic, partition, position);
         let Some(value) = value else {
             return self.delete_offset(group_id, topic, partition);
         };
@@ -165,7 +167,7 @@ impl Groups {
         self.forget_if_unused(group_id);
     }
 
-    fn end_transaction(&mut self, producer: ProducerId, is_committed: bool) {
+    fn end_transaction(&mut self, producer: ProducerId, is_committed: bool, position: Offset) {
         let offsets = self.transactions.remove(&producer).unwrap_or_default();
         sometimes!(
             "a transaction with offsets was aborted",
@@ -173,6 +175,7 @@ impl Groups {
         );
 
         for (group_id, topic, partition) in offsets {
+            self.note_offset_change(&group_id, &topic, partition, position);
             if let Some(group) = self.groups.get_mut(&group_id) {
                 group
                     .offsets

@@ -17,9 +17,6 @@ use milena_wire::messages::offset_commit_value::OffsetCommitValue;
 use crate::text::Quoted;
 use crate::{Cluster, Record, Reply, Settings, StateChange};
 
-/// A group that does not change itself looks at new metadata at most this often.
-const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
-
 /// Identifies a request until its reply is sent.
 pub type Token = u64;
 
@@ -53,14 +50,6 @@ impl Decision<'_> {
     /// The settings of the group as a consumer, share or streams group.
     pub(crate) fn config(&self) -> Arc<GroupConfig> {
         self.cluster.group_config(self.group_id)
-    }
-
-    /// Whether a group must look at the metadata again. It has `refreshed` its view with a version
-    /// of them, at a time.
-    pub(crate) fn is_stale(&self, refreshed: Option<(i64, Instant)>) -> bool {
-        refreshed.is_none_or(|(seen, refreshed_at)| {
-            seen != self.cluster.version() && refreshed_at.after(REFRESH_INTERVAL) <= self.time()
-        })
     }
 
     /// Whether less than `span` has passed since a time in a record. A time in the future is from

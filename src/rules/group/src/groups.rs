@@ -13,6 +13,7 @@ use crate::classic::NEVER;
 use crate::decision::{Decision, GroupsOutcome, Job, Token};
 use crate::group::Group;
 use crate::group::offsets::EXPIRED_RECORDS_MAX;
+use crate::unreplicated::Unreplicated;
 use crate::{Cluster, FixedCluster, Record, Reply, Request, Settings};
 
 /// The most groups whose deadlines, or whose offsets, are checked at once. Requests are served in
@@ -51,6 +52,7 @@ pub struct Groups {
     deadlines: BTreeSet<(Instant, Str)>,
     /// The offsets that each open transaction changes.
     pub(crate) transactions: BTreeMap<ProducerId, BTreeSet<TransactionalOffset>>,
+    pub(crate) unreplicated: Unreplicated,
     /// When offsets must be checked for expiry.
     expiry_at: Instant,
     /// The group at which the current check of offsets goes on.
@@ -74,6 +76,7 @@ impl Groups {
             group_bytes: 0,
             deadlines: BTreeSet::new(),
             transactions: BTreeMap::new(),
+            unreplicated: Unreplicated::default(),
             expiry_at: NEVER,
             expiry_cursor: None,
             paused_until: Instant(0),

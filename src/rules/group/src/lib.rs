@@ -30,6 +30,7 @@ mod summary;
 mod tests;
 mod text;
 mod typed_record;
+mod unreplicated;
 
 pub use cluster::{Client, Cluster, FixedCluster, TopicInfo, hash_topic};
 pub use decision::{GroupsOutcome, Job, Token};

@@ -39,6 +39,7 @@ mod streams;
 mod timeouts;
 mod transactions;
 mod typed_groups;
+mod unreplicated;
 
 const SETTINGS: Settings = Settings {
     min_session_timeout: Duration::from_secs(6),
@@ -208,7 +209,10 @@ fn replay(settings: Settings, log: &[Record]) -> Groups {
 type HardState = BTreeMap<Str, (Option<String>, Option<Vec<GroupRecord>>, Offsets)>;
 
 fn hard_state(groups: &Groups) -> HardState {
-    let groups = groups.groups.values().map(|group| {
+    let recorded = groups.groups.values().filter(|group| {
+        group.classic.is_recorded || group.typed.is_some() || !group.offsets.is_empty()
+    });
+    let groups = recorded.map(|group| {
         let classic = &group.classic;
         let is_settled = matches!(classic.phase, Phase::Empty | Phase::Stable { .. });
 

@@ -143,7 +143,23 @@ impl<R: Rules> Active<R> {
         }
 
         let only_writes = self.rules.only_writes(&request);
-        let outcome = self.core.decide(token, request, now);
+        let answers_at_once = R::answers_at_once(&self.core, &request);
+        let mut outcome = self.core.decide(token, request, now);
+        if answers_at_once {
+            always!(outcome.records.is_empty(), "a read writes nothing");
+            for (token, reply) in outcome.replies.drain(..) {
+                if let Some(answer) = self.waiting.remove(&token) {
+                    // It still waits for `release`, which checks that this node leads.
+                    self.replies.push_front(PendingReply {
+                        position: Offset::ZERO,
+                        deadline: now.monotonic,
+                        reply,
+                        answer,
+                    });
+                }
+            }
+        }
+
         match self.encode(&outcome.records, is_atomic) {
             Ok(entries) => self.apply(outcome, &entries, is_atomic, now),
             Err(reason) => {
@@ -223,6 +239,7 @@ impl<R: Rules> Active<R> {
         );
 
         let committed = log.committed()?;
+        R::set_high_watermark(&mut self.core, committed);
         while let Some(first) = self
             .replies
             .pop_front_if(|first| first.position <= committed)

@@ -41,6 +41,7 @@ pub(crate) async fn load<R: Rules>(
         last_epoch: None,
         records: 0,
     };
+    R::set_high_watermark(&mut loaded.core, log.committed()?);
 
     let mut next = start;
     let mut since_yield = 0;

@@ -4,7 +4,7 @@ use std::any::Any;
 
 use milena_batch::EndMarker;
 use milena_machine::{Decide, Now};
-use milena_types::{ProducerEpoch, ProducerId};
+use milena_types::{Offset, ProducerEpoch, ProducerId};
 use milena_wire::KeyValue;
 
 use crate::Coordinator;
@@ -40,6 +40,15 @@ pub trait Rules: Sized + Send + Sync + 'static {
     /// can be dropped if its records are too large, while the state must be loaded again for
     /// others.
     fn only_writes(&self, request: &Request<Self>) -> bool;
+
+    /// Tells the core the high watermark: before it is loaded, and whenever replies are released.
+    fn set_high_watermark(_core: &mut Self::Core, _high_watermark: Offset) {}
+
+    /// Whether `request` only reads, and the core answers it without the records from the high
+    /// watermark on. Its reply does not wait for them.
+    fn answers_at_once(_core: &Self::Core, _request: &Request<Self>) -> bool {
+        false
+    }
 
     /// Encodes a record of a decision. Fails with a sentence.
     fn encode(&self, record: &Record<Self>) -> Result<Entry, String>;

@@ -31,7 +31,7 @@ use crate::consumer::Refusal;
 use crate::decision::{Decision, GroupsOutcome, Token};
 use crate::group::offsets::{
     Offsets, check_new_group, check_new_transactional_group, commit, commit_in_transaction,
-    refused_commit,
+    names_member, refused_commit,
 };
 use crate::groups::Groups;
 use crate::membership::GroupType;
@@ -345,10 +345,10 @@ impl Groups {
             .filter(|group| !group.is_share());
 
         if let Some(typed) = group.and_then(|group| group.typed.as_ref()) {
-            // Administrators and consumers outside of groups name no member.
             let member_id = request.member_id.clone().unwrap_or_default();
-            let names_member = !member_id.is_empty() || request.member_epoch >= 0;
-            if names_member && let Err(code) = typed.check_fetch(&member_id, request.member_epoch) {
+            if names_member(request)
+                && let Err(code) = typed.check_fetch(&member_id, request.member_epoch)
+            {
                 return OffsetFetchResponseGroup {
                     group_id: request.group_id.clone(),
                     error_code: code.code(),
@@ -357,10 +357,12 @@ impl Groups {
             }
         }
 
-        match group {
-            Some(group) => group.offsets.fetch(request, require_stable),
-            None => Offsets::default().fetch(request, require_stable),
+        let nothing = Offsets::default();
+        let newest = group.map_or(&nothing, |group| &group.offsets);
+        if !require_stable && let Some(replicated) = self.replicated_offsets(request, newest) {
+            return replicated.fetch(request, require_stable);
         }
+        newest.fetch(request, require_stable)
     }
 
     fn delete_offsets(

@@ -40,8 +40,8 @@ pub(crate) struct Share {
     /// When the session of each member ends, once the group is active.
     sessions: BTreeMap<Str, Instant>,
     next_check: Instant,
-    /// The version of the metadata that the group has looked at last, and when.
-    refreshed: Option<(i64, Instant)>,
+    /// The version of the metadata that the group has looked at last.
+    seen_version: Option<i64>,
     /// Whether subscribed partitions had no share state at that time.
     lacks_state: bool,
     /// The change of share state that the shell carries out. There is one at a time.
@@ -56,7 +56,7 @@ impl Default for Share {
             hard: Recorded::default(),
             sessions: BTreeMap::new(),
             next_check: NEVER,
-            refreshed: None,
+            seen_version: None,
             lacks_state: false,
             running: None,
             paused_until: Instant(0),

@@ -234,7 +234,7 @@ impl Share {
         if self.hard.partitions != *partitions {
             let record = record::state_partitions(decision.group_id, partitions);
             self.hard.write(decision, record);
-            self.refreshed = None;
+            self.seen_version = None;
         }
     }
 }

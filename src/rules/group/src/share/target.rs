@@ -23,8 +23,9 @@ impl Share {
         is_changed: bool,
     ) {
         let may_initialize = self.running.is_none() && self.paused_until <= decision.time();
-        if is_changed || decision.is_stale(self.refreshed) || (self.lacks_state && may_initialize) {
-            self.refreshed = Some((decision.cluster.version(), decision.time()));
+        let version = Some(decision.cluster.version());
+        if is_changed || self.seen_version != version || (self.lacks_state && may_initialize) {
+            self.seen_version = version;
 
             let hash = self.hash(decision);
             if !is_changed && hash != self.hard.metadata_hash {

@@ -192,15 +192,29 @@ fn a_group_changes_its_protocol_in_both_directions_while_a_member_keeps_partitio
 }
 
 #[test]
-fn a_downgrade_waits_for_a_member_in_an_older_epoch() {
+fn a_downgrade_makes_a_member_in_an_older_epoch_join_again() {
     let world = &mut world();
     let mut old = classic_leader(world);
     world.step(join("new")).unwrap();
     world.step(full("new", -1, &[])).unwrap();
-    assert_eq!(type_and_state(world), ("consumer", "Assigning"));
+    assert_eq!(type_and_state(world), ("classic", "PreparingRebalance"));
 
-    assert_eq!(old.rejoin(world), (3, vec![0, 1, 2, 3]));
-    assert_eq!(type_and_state(world), ("classic", "Stable"));
+    assert_eq!(old.heartbeat(world), Err(ErrorCode::IllegalGeneration));
+    assert_eq!(old.join(world).generation_id, 3);
+}
+
+#[test]
+fn the_timeout_of_the_last_new_member_causes_a_downgrade() {
+    let world = &mut world();
+    let mut old = classic_leader(world);
+    world.step(join("new")).unwrap();
+    world.pass(Duration::from_secs(20));
+    old.rejoin(world);
+    old.rejoin(world);
+
+    world.pass(Duration::from_secs(26));
+    assert_eq!(type_and_state(world), ("classic", "PreparingRebalance"));
+    assert_eq!(old.heartbeat(world), Err(ErrorCode::RebalanceInProgress));
 }
 
 /// A classic client and a request to join with the consumer protocol, with the same instance id.
@@ -232,7 +246,7 @@ fn a_static_member_changes_its_protocol_and_keeps_its_partitions() {
     old.join(world);
     assert_eq!(type_and_state(world), ("classic", "Stable"));
     assert_eq!(old.sync(world, &[]), Ok(vec![0, 1, 2, 3]));
-    assert_eq!(old.heartbeat(world), Err(ErrorCode::RebalanceInProgress));
+    assert_eq!(old.heartbeat(world), Ok(()));
 }
 
 #[test]
@@ -253,12 +267,9 @@ fn without_migration_a_classic_client_does_not_replace_a_static_member() {
 }
 
 #[test]
-fn a_group_exists_from_its_first_member_on() {
+fn a_group_exists_from_its_first_request_on() {
     let world = &mut world();
     let mut old = Client::default();
-    old.join(world);
-    assert_eq!(world.log, []);
-
     old.join(world);
     world.fail_over();
     assert_eq!(type_and_state(world), ("classic", "Empty"));
@@ -342,9 +353,13 @@ fn compact(log: &mut Vec<Record>) {
 /// One exchange of a member. `false`: it revokes nothing yet.
 fn poll(world: &mut World, client: &mut Client, revokes: bool) {
     let assigned = if client.id.starts_with("new") {
-        let (epoch, assigned) = world
-            .step(full(&client.id, client.epoch, &client.owned))
-            .unwrap();
+        let answer = world.step(full(&client.id, client.epoch, &client.owned));
+        if answer == Err(ErrorCode::FencedMemberEpoch) {
+            client.epoch = 0;
+            client.owned.clear();
+            return;
+        }
+        let (epoch, assigned) = answer.unwrap();
         client.epoch = epoch;
         assigned
     } else {

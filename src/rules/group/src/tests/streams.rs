@@ -313,6 +313,7 @@ fn a_task_that_has_just_become_a_standby_is_active_again_without_being_closed() 
     // `b` leaves before `a` has reported the standby.
     b.epoch = -1;
     b.beat(&mut world);
+    assert_eq!(a.beat(&mut world), "0_0 1_0 (1_1)");
     assert_eq!(a.beat(&mut world), "0_0 0_1 1_0 1_1");
 }
 

@@ -12,6 +12,7 @@ use milena_machine::Now;
 use milena_metrics::Counter;
 use milena_probe::reachable;
 use milena_runtime::{Lane, Runtime};
+use milena_types::Offset;
 use milena_wire::group_record::GroupRecord;
 use milena_wire::{DecodeProblem, KeyValue};
 
@@ -78,6 +79,14 @@ impl Rules for GroupRules {
 
     fn only_writes(&self, request: &Request) -> bool {
         Groups::only_writes(request)
+    }
+
+    fn set_high_watermark(core: &mut GroupCore, high_watermark: Offset) {
+        core.groups.set_high_watermark(high_watermark);
+    }
+
+    fn answers_at_once(core: &GroupCore, request: &Request) -> bool {
+        core.groups.answers_at_once(request)
     }
 
     fn encode(&self, record: &Record) -> Result<Entry, String> {

@@ -14,6 +14,11 @@ use super::{Committed, Offsets};
 /// Kafka's answer for partitions without a committed offset.
 const NO_OFFSET: i64 = -1;
 
+/// Administrators and consumers outside of groups name no member.
+pub(crate) fn names_member(request: &OffsetFetchRequestGroup) -> bool {
+    request.member_epoch >= 0 || request.member_id.as_ref().is_some_and(|id| !id.is_empty())
+}
+
 impl Offsets {
     /// Answers an OffsetFetch request. With `require_stable`, offsets that a transaction may change
     /// are an error.
@@ -35,6 +40,23 @@ impl Offsets {
             topics,
             ..OffsetFetchResponseGroup::default()
         }
+    }
+
+    /// A copy of the offsets that `request` asks for.
+    pub(crate) fn requested_by(&self, request: &OffsetFetchRequestGroup) -> Offsets {
+        let Some(topics) = &request.topics else {
+            return self.clone();
+        };
+
+        let mut requested = Offsets::default();
+        for topic in topics {
+            for &partition in &topic.partition_indexes {
+                if let Some(committed) = self.get(&topic.name, partition) {
+                    requested.commit(&topic.name, partition, committed.clone());
+                }
+            }
+        }
+        requested
     }
 
     fn fetch_topic(

@@ -8,6 +8,7 @@ mod transactional;
 
 pub(crate) use commit::{check_new_group, commit, refused_commit};
 pub(crate) use expiry::EXPIRED_RECORDS_MAX;
+pub(crate) use fetch::names_member;
 pub(crate) use transactional::{
     check_new_group as check_new_transactional_group, commit_in_transaction,
 };
@@ -132,7 +133,7 @@ impl Offsets {
         }
     }
 
-    fn get(&self, topic: &Str, partition: i32) -> Option<&Committed> {
+    pub(crate) fn get(&self, topic: &Str, partition: i32) -> Option<&Committed> {
         self.by_topic.get(topic)?.get(&partition)
     }
 

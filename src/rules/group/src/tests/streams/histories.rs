@@ -63,7 +63,13 @@ impl History {
     fn beat(&mut self, at: usize) {
         let response = send(&mut self.world, self.threads[at].request()).response;
         let before = self.threads[at].epoch;
-        // lost replies never fence a member
+        if response.error_code == ErrorCode::FencedMemberEpoch.code() {
+            let thread = &mut self.threads[at];
+            thread.epoch = 0;
+            thread.active.clear();
+            thread.standby.clear();
+            return;
+        }
         if response.error_code != ErrorCode::UnreleasedInstanceId.code() {
             self.threads[at].take(&response);
         }
@@ -76,6 +82,9 @@ impl History {
             Step::SlowBeat(at) => {
                 let before = self.threads[at].clone();
                 self.beat(at);
+                if self.threads[at].epoch == 0 {
+                    return;
+                }
 
                 let Thread {
                     active, standby, ..
