@@ -147,6 +147,11 @@ impl Classic {
                 decision,
                 format_args!("{count} members did not ask for their assignment in time"),
             );
+
+            // A group without members has no rebalance timeout to wait for clients with an id.
+            if self.members.is_empty() && !self.is_empty() {
+                self.complete_join(decision);
+            }
         }
     }
 

@@ -28,7 +28,7 @@ impl Classic {
             ..Classic::default()
         };
         for (member_id, member) in members {
-            group.insert_member(member_id, Box::new(member));
+            group.insert_stored_member(member_id, Box::new(member));
         }
         group.protocol = Some(group.select_protocol());
         if was_stable {

@@ -74,7 +74,7 @@ impl Classic {
     fn apply_members(&mut self, records: &[MemberMetadata]) {
         let mut earlier: BTreeMap<Str, Box<Member>> = self.take_all_members().into_iter().collect();
         for record in records {
-            let (member_id, mut member) = match earlier.remove_entry(&record.member_id) {
+            let (member_id, member) = match earlier.remove_entry(&record.member_id) {
                 Some((member_id, mut member)) => {
                     member.take_record(record, self.protocol.as_ref());
                     (member_id, member)
@@ -84,16 +84,7 @@ impl Classic {
                     Box::new(Member::recorded(record, self.protocol.as_ref())),
                 ),
             };
-
-            // No broker writes a member or an instance twice, but any log must load.
-            self.take_member(&member_id);
-            if let Some(instance_id) = &member.instance_id
-                && self.static_members.contains(instance_id)
-            {
-                member.instance_id = None;
-            }
-
-            self.insert_member(member_id, member);
+            self.insert_stored_member(member_id, member);
         }
 
         if let Some(leader) = &self.leader
@@ -101,5 +92,16 @@ impl Classic {
         {
             self.leader = self.members.keys().next().cloned();
         }
+    }
+
+    /// No broker writes a member or an instance twice, but any log must load.
+    pub(super) fn insert_stored_member(&mut self, member_id: Str, mut member: Box<Member>) {
+        self.take_member(&member_id);
+        if let Some(instance_id) = &member.instance_id
+            && self.static_members.contains(instance_id)
+        {
+            member.instance_id = None;
+        }
+        self.insert_member(member_id, member);
     }
 }

@@ -47,8 +47,7 @@ fn answer(
 }
 
 #[test]
-fn invalid_requests_are_refused_without_a_trace() {
-    let mut world = World::new(SETTINGS);
+fn invalid_requests_are_refused_and_leave_at_most_an_empty_group() {
     let valid = join(&Str::new(), protocols(&["range"], &["orders"]));
     let cases = [
         (
@@ -103,11 +102,15 @@ fn invalid_requests_are_refused_without_a_trace() {
     ];
 
     for (request, code) in cases {
+        let mut world = World::new(SETTINGS);
         assert_eq!(answer(&mut world, "a", 9, request).1, Some(code));
-        assert!(world.groups.groups.is_empty());
-    }
 
-    assert!(world.log.is_empty());
+        let created = usize::from(code == ErrorCode::InconsistentGroupProtocol);
+        assert_eq!(
+            (world.groups.groups.len(), world.log.len()),
+            (created, created)
+        );
+    }
 }
 
 #[test]
@@ -123,8 +126,9 @@ fn clients_that_ask_for_an_id_and_vanish_leave_nothing() {
     }
 
     assert_eq!(world.groups.groups.len(), 1);
-    world.pass(Duration::from_secs(10));
-    assert!(world.groups.groups.is_empty() && world.log.is_empty());
+    world.pass(SETTINGS.offsets_retention_check_interval);
+    assert!(world.groups.groups.is_empty());
+    assert_eq!(world.log.len(), 2, "the empty group and its tombstone");
 }
 
 #[test]
@@ -217,7 +221,11 @@ fn a_full_coordinator_refuses_new_groups_until_others_are_gone() {
             request,
         };
 
-        match &world.groups.decide(0, request, world.now).replies[..] {
+        let outcome = world.groups.decide(0, request, world.now);
+        for record in outcome.records {
+            world.append(record);
+        }
+        match &outcome.replies[..] {
             [(_, Reply::JoinGroup(response))] => ErrorCode::from_wire(response.error_code),
             other => panic!("{other:?}"),
         }
@@ -230,6 +238,6 @@ fn a_full_coordinator_refuses_new_groups_until_others_are_gone() {
         (attempt(&mut world, 1024), attempt(&mut world, 0)),
         (refused, accepted)
     );
-    world.pass(Duration::from_secs(11));
+    world.pass(SETTINGS.offsets_retention_check_interval);
     assert_eq!(attempt(&mut world, 1024), accepted);
 }
