@@ -9,6 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use milena_probe::sometimes;
 use milena_runtime::{BoxFuture, File, Sendable, io};
+use milena_types::Timestamp;
 
 use crate::directory::Directory;
 use crate::entry::{Access, Entry, Purpose};
@@ -59,6 +60,20 @@ impl File for Handle {
         Box::pin(async move {
             let access = self.access(Purpose::Read).await?;
             access.file.len().await
+        })
+    }
+
+    fn modified<'a>(&'a self) -> BoxFuture<'a, io::Result<Option<Timestamp>>> {
+        Box::pin(async move {
+            let access = self.access(Purpose::Read).await?;
+            access.file.modified().await
+        })
+    }
+
+    fn set_modified<'a>(&'a self, time: Timestamp) -> BoxFuture<'a, io::Result<()>> {
+        Box::pin(async move {
+            let access = self.access(Purpose::Write).await?;
+            access.file.set_modified(time).await
         })
     }
 
