@@ -117,7 +117,8 @@ pub enum BatchError {
     /// The topic rejects some of the records. The batch itself is valid.
     #[error("{0}")]
     Records(RefusedRecords),
-    /// A client set the timestamp type LogAppendTime.
+    /// A client set the timestamp type LogAppendTime. No check returns this; it stays for programs
+    /// that match it.
     #[error("producers must not set the timestamp type to LogAppendTime")]
     TimestampType,
     /// The payload cannot be decompressed.

@@ -34,6 +34,7 @@ mod lz4_high;
 mod murmur;
 mod recompress;
 mod record;
+mod renumber;
 mod retain;
 mod snappy;
 mod validate;

@@ -5,8 +5,6 @@
 //!
 //! Milena is stricter in some points, so that the log never contains batches that are ambiguous or
 //! that some clients cannot read:
-//! - Offset deltas must be 0, 1, 2… (Kafka rewrites such batches if they are compressed, and stores
-//!   them otherwise.)
 //! - Transactional batches need a producer id, and idempotent ones an epoch.
 //! - The sizes of compressed records must match their fields.
 //! - Lengths below -1, numbers with too many bits, and payloads with data after the codec's output
@@ -23,6 +21,7 @@ use crate::compression::Codecs;
 use crate::decompress::{DECOMPRESSED_MAX, Stream, WINDOW};
 use crate::header::CRC_COVERS_FROM;
 use crate::recompress::{StoredAs, recompress};
+use crate::renumber::renumber;
 use crate::walk::{InPlace, Skimmed, Source, Streamed, Strictness, skim};
 use crate::{
     Attributes, Batch, BatchError, BatchHeader, Compression, HEADER_LEN, MAGIC, PREFIX,
@@ -92,7 +91,8 @@ impl Validator {
     /// Checks whether `records`, the part of a produce request for one partition, may be appended.
     /// Returns the single batch that it contains. The batch is copied with a new header only if the
     /// topic uses append times or the largest timestamp is wrong, and compressed again only if the
-    /// topic uses another codec. As in Kafka, an incomplete batch after it is dropped.
+    /// topic uses another codec or the offset deltas are wrong. As in Kafka, an incomplete batch
+    /// after it is dropped.
     pub fn validate(
         &mut self,
         records: Bytes,
@@ -110,8 +110,9 @@ impl Validator {
         let Checked {
             max_timestamp,
             oddity,
+            is_misnumbered,
         } = self.check_records(&batch, compression, rules)?;
-        check_producer_and_time(&batch.header)?;
+        check_producer(&batch.header)?;
         if let Some(oddity) = oddity {
             return Err(oddity);
         }
@@ -121,13 +122,22 @@ impl Validator {
             TimestampType::LogAppendTime => rules.now,
         };
 
+        let (batch, size) = match compression {
+            _ if is_misnumbered => {
+                let renumbered = renumber(&mut self.codecs, &batch);
+                self.codecs.settle();
+                renumbered?
+            }
+            Compression::None => {
+                let size = batch.payload().len() as u64;
+                (batch, size)
+            }
+            _ => (batch, self.inflated),
+        };
+
         let batch = match rules.stored_as {
             Some(target) if target.codec != compression => {
                 sometimes!("a batch is stored in another codec than it was sent in");
-                let size = match compression {
-                    Compression::None => batch.payload().len() as u64,
-                    _ => self.inflated,
-                };
                 let max = rules.max_message_bytes;
                 let stored =
                     recompress(&mut self.codecs, &mut self.window, batch, target, size, max);
@@ -136,6 +146,8 @@ impl Validator {
             }
             _ => batch,
         };
+        check_size(&batch.bytes, rules)?;
+
         let batch = batch.stamped(rules.timestamp_type, max_timestamp);
         always!(batch.header.records_count == batch.header.last_offset_delta + 1);
         Ok(vec![batch])
@@ -240,12 +252,7 @@ fn check_size_and_crc(
         return Err(BatchError::BaseOffset(base));
     }
 
-    if bytes.len() > rules.max_message_bytes {
-        return Err(BatchError::TooLarge {
-            size: bytes.len(),
-            max: rules.max_message_bytes,
-        });
-    }
+    check_size(&bytes, rules)?;
 
     let Some(head) = bytes.first_chunk::<HEADER_LEN>() else {
         return Err(BatchError::Length((bytes.len() - PREFIX) as i32));
@@ -258,6 +265,16 @@ fn check_size_and_crc(
     batch.check_crc()?;
     let compression = batch.header.attributes.compression()?;
     Ok((batch, compression))
+}
+
+fn check_size(batch: &[u8], rules: &ProduceRules) -> Result<(), BatchError> {
+    if batch.len() > rules.max_message_bytes {
+        return Err(BatchError::TooLarge {
+            size: batch.len(),
+            max: rules.max_message_bytes,
+        });
+    }
+    Ok(())
 }
 
 /// Checks record count, control flag and sequence.
@@ -286,7 +303,7 @@ fn check_header(header: &BatchHeader) -> Result<(), BatchError> {
 }
 
 /// Rejects contradictory headers that Kafka accepts.
-fn check_producer_and_time(header: &BatchHeader) -> Result<(), BatchError> {
+fn check_producer(header: &BatchHeader) -> Result<(), BatchError> {
     // Without a producer id the sequence is not checked, because some clients send 0.
     let is_idempotent = header.producer_id.is_idempotent();
     if is_idempotent && header.producer_epoch.get() < 0 {
@@ -299,10 +316,7 @@ fn check_producer_and_time(header: &BatchHeader) -> Result<(), BatchError> {
         ));
     }
 
-    match header.attributes.timestamp_type() {
-        TimestampType::CreateTime => Ok(()),
-        TimestampType::LogAppendTime => Err(BatchError::TimestampType),
-    }
+    Ok(())
 }
 
 fn producer_fault(header: &BatchHeader, reason: &'static str) -> BatchError {
@@ -319,6 +333,8 @@ struct Checked {
     max_timestamp: Timestamp,
     /// The first deviation that Kafka accepts but other readers do not.
     oddity: Option<BatchError>,
+    /// Whether the offset deltas are not 0, 1, 2…
+    is_misnumbered: bool,
 }
 
 /// Checks as many records as the header claims. A malformed record fails at once. Records that the
@@ -333,16 +349,18 @@ fn check_each<S: Source>(
     let mut max_timestamp = Timestamp::NONE;
     let mut refused = RefusedRecords::default();
     let mut oddity = None;
+    let mut is_misnumbered = false;
     for index in 0..header.records_count {
         let record = match skim(source, strictness) {
             Ok(record) => record,
             Err(reason) => return Err(source.failure_or(BatchError::Record { index, reason })),
         };
 
-        let record_oddity = if record.offset_delta == index {
-            record.oddity
-        } else {
-            Some("its offset delta is not its index")
+        is_misnumbered |= record.offset_delta != index;
+        let record_oddity = match strictness {
+            // Kafka fails with an internal error here, so no client relies on a correction.
+            Strictness::IgnoreSizes if is_misnumbered => Some("its offset delta is not its index"),
+            _ => record.oddity,
         };
         if let Some(reason) = record_oddity {
             oddity.get_or_insert(BatchError::Record { index, reason });
@@ -365,6 +383,7 @@ fn check_each<S: Source>(
     Ok(Checked {
         max_timestamp,
         oddity,
+        is_misnumbered,
     })
 }
 

@@ -61,10 +61,6 @@ fn each_invalid_header_field_has_its_error_code() {
         (refused(|h| h.attributes = Attributes(0x20)), InvalidRecord),
         (refused(|h| h.attributes = Attributes(0x10)), InvalidRecord),
         (
-            refused(|h| h.attributes = Attributes(0x08)),
-            InvalidTimestamp,
-        ),
-        (
             refused(|h| h.attributes = Attributes(0x05)),
             UnsupportedCompressionType,
         ),
@@ -127,20 +123,24 @@ fn every_flipped_bit_is_detected() {
 }
 
 #[test]
-fn records_must_be_complete_and_contiguous() {
+fn wrong_offset_deltas_are_corrected() {
+    // From 64 on, a delta needs a second byte.
+    let stored = verdict(batch_of(&record(0, BODY).repeat(70), 70, |_| ()))
+        .unwrap()
+        .remove(0);
+    stored.check_crc().unwrap();
+
+    let records = stored.records(&Default::default()).unwrap();
+    assert!(records.map(|record| record.unwrap().offset.get()).eq(0..70));
+}
+
+#[test]
+fn records_must_be_complete() {
     let reason =
         |records: Vec<u8>, count| match verdict(batch_of(&records, count, |_| ())).unwrap_err() {
             BatchError::Record { index, reason } => (index, reason),
             other => panic!("{other}"),
         };
-    assert_eq!(
-        reason([record(0, BODY), record(2, BODY)].concat(), 2),
-        (1, "its offset delta is not its index")
-    );
-    assert_eq!(
-        reason(record(1, BODY), 1),
-        (0, "its offset delta is not its index")
-    );
     assert_eq!(reason(two(), 3), (2, "it is truncated"));
     assert_eq!(reason(vec![1, 0, 0, 0], 1), (0, "its size is negative"));
     assert_eq!(

@@ -332,13 +332,6 @@ fn deviates(kafka: ErrorCode, error: Option<&BatchError>, case: &Case, way: Way)
             "a transactional batch needs a producer id",
         ]
         .contains(reason),
-        Some(TimestampType) => {
-            case.header.attributes.timestamp_type() == milena_batch::TimestampType::LogAppendTime
-        }
-        Some(Record {
-            reason: "its offset delta is not its index",
-            ..
-        }) => true,
         // Kafka reads these as null or as a smaller number
         Some(Record {
             reason: "a length is below -1" | "a variable-length number has too many bits",
@@ -350,6 +343,10 @@ fn deviates(kafka: ErrorCode, error: Option<&BatchError>, case: &Case, way: Way)
             ..
         }) => way == Way::Gzip,
         // both reject the rest
+        Some(Record {
+            reason: "its offset delta is not its index",
+            ..
+        }) => !is_taken && way == Way::Gzip,
         Some(Record {
             reason: "a variable-length number has too many bytes",
             ..
