@@ -44,10 +44,10 @@
 //!   the log is not opened ([`LogError::Damaged`]). Damage in segments that are not read when the
 //!   log is opened is found by readers, which check the chain of headers (`chain`), and by the
 //!   scrubber ([`scrub`]), which marks it ([`Log::mark_damaged`]).
-//! - Missing offsets between two complete batches of one segment are damage too, wherever they are,
-//!   because a crash cannot cause them. Compaction can: in a log that was compacted
-//!   ([`LogConfig::compacted`]) readers skip such holes. Between segments, missing offsets are a
-//!   hole only below the recovery point, because a crash may lose a segment.
+//! - A crash cannot cause missing offsets between two complete batches of one segment. They are a
+//!   hole, which readers skip, if the log is known to be compacted ([`LogConfig::compacted`]) or its
+//!   batches show that (`open::holes`, `segment::witness`), and otherwise damage. Between segments,
+//!   missing offsets are a hole only below the recovery point, because a crash may lose a segment.
 //! - A batch with the right offset and an unknown magic value is damage wherever it is. A newer
 //!   version writes such batches, a crash does not.
 //! - Above the recovery point, the log is truncated at the first batch that is incomplete or not

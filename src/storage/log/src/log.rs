@@ -44,6 +44,8 @@ pub struct Log {
     pub(crate) rolled: Rolled,
     pub(crate) active: Segment,
     pub(crate) active_created: Timestamp,
+    /// When the log was opened, or last got batches from a leader.
+    pub(crate) loaded_at: Timestamp,
     pub(crate) epochs: Arc<LeaderEpochs>,
     pub(crate) producers: Producers,
     pub(crate) damaged: Arc<Damaged>,
@@ -227,7 +229,7 @@ impl Log {
     pub fn expire_producers(&mut self, now: Timestamp) {
         let before = self.producers.entries().len();
         self.producers
-            .expire(now, self.config.producer_id_expiration_ms);
+            .expire(now, self.config.producer_id_expiration_ms, self.loaded_at);
 
         // the snapshot of a clean stop must not bring them back
         if self.producers.entries().len() < before {

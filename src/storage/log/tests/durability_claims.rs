@@ -397,7 +397,7 @@ fn unreadable_recovery_points_count_as_zero() {
 
 #[test]
 fn a_gap_between_complete_batches_is_never_truncated() {
-    // as after compaction: the batch at offset 4 is missing
+    // nothing tells whether compaction has removed a batch, or the last one has a wrong offset
     let batches = |offsets: &[i64]| {
         let whole = |offset: &i64| {
             batch(*offset as u32, 4, 114, 1000).placed_at(Offset(*offset), LeaderEpoch(0))
@@ -408,7 +408,7 @@ fn a_gap_between_complete_batches_is_never_truncated() {
             .collect::<Vec<u8>>()
     };
 
-    for offsets in [&[0, 8][..], &[0, 8, 12], &[4]] {
+    for offsets in [&[0, 8][..], &[4]] {
         let disk = CrashDisk::new(1);
         block_on(Process::new(&disk).log.close()).unwrap();
         disk.tamper(FIRST, |bytes| *bytes = batches(offsets));
@@ -451,7 +451,9 @@ fn a_producer_of_old_records_expires_by_the_clock_not_by_their_timestamps() {
     ));
     let mut log = opened.unwrap().0;
     let just_before = Timestamp(day.get() + SMALL.producer_id_expiration_ms - 1);
-    log.expire_producers(just_before);
+    log.expire_producers(Timestamp(
+        day.get() + SMALL.producer_id_expiration_ms / 10 - 1,
+    ));
 
     let again = block_on(log.append(vec![old()], LeaderEpoch(0), just_before)).unwrap();
     assert_eq!((again.duplicate, again.base_offset), (true, Offset(0)));
@@ -462,7 +464,9 @@ fn a_producer_of_old_records_expires_by_the_clock_not_by_their_timestamps() {
     ))
     .unwrap();
     assert_eq!(next.base_offset, Offset(2));
-    log.expire_producers(Timestamp(just_before.get() + 1));
+    log.expire_producers(Timestamp(
+        just_before.get() + SMALL.producer_id_expiration_ms - 1,
+    ));
 
     let known = log.producers().get(ProducerId(7)).unwrap();
     assert_eq!(
@@ -473,6 +477,20 @@ fn a_producer_of_old_records_expires_by_the_clock_not_by_their_timestamps() {
         just_before.get() + SMALL.producer_id_expiration_ms,
     ));
     assert_eq!(log.producers().entries().count(), 0);
+}
+
+#[test]
+fn a_new_replica_soon_forgets_the_producers_that_its_leader_has_forgotten() {
+    let disk = CrashDisk::new(1);
+    let mut log = Process::new(&disk).log;
+    let now = 86_400_000;
+    for (id, written_at) in [(0, 5), (1, now - 5)] {
+        let pieces = produced(1, 1, written_at, id, 0, 0).placed_at(Offset(id), LeaderEpoch(0));
+        block_on(log.append_as_follower(pieces.concat().into(), Timestamp(now))).unwrap();
+    }
+
+    log.expire_producers(Timestamp(now + SMALL.producer_id_expiration_ms / 10));
+    assert!(log.producers().entries().map(|(id, _)| id.get()).eq([1]));
 }
 
 #[test]
@@ -516,7 +534,7 @@ fn an_append_and_its_retry_return_the_log_append_time() {
     assert_eq!(append(stamped(0)), (false, Timestamp(77)));
     assert_eq!(append(stamped(0)), (true, Timestamp(77)));
     assert_eq!(append(produced(1, 2, 5, 7, 0, 2)), (false, Timestamp::NONE));
-    assert_eq!(append(produced(1, 2, 5, 7, 0, 2)), (true, Timestamp::NONE));
+    assert_eq!(append(produced(1, 2, 5, 7, 0, 2)), (true, Timestamp(6)));
 }
 
 #[test]

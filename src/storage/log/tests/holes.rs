@@ -2,6 +2,7 @@
 //! to. Records that a crash may have lost are still distinguished from compacted ones.
 
 use crate::support::{DIR, SMALL, batch, raw};
+use milena_batch::Batch;
 use milena_log::names::join;
 use milena_log::{FileSlice, Log, LogConfig, LogError, RecoveryReport};
 use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
@@ -12,6 +13,58 @@ const COMPACTED: LogConfig = LogConfig {
     ..SMALL
 };
 
+const FIRST: &str = "orders-0/00000000000000000000.log";
+
+/// A batch of one record at each offset. The record names its offset.
+fn batches(offsets: &[i64]) -> Vec<u8> {
+    offsets
+        .iter()
+        .flat_map(|offset| raw(*offset as u32, 1, *offset, 2))
+        .collect()
+}
+
+/// A closed log with these segments and their indexes, but without a cleaner checkpoint.
+fn closed(segments: &[&[i64]]) -> CrashDisk {
+    let disk = CrashDisk::new(5);
+    drop(crate::support::create(&disk.mount(), DIR).unwrap());
+    for offsets in segments {
+        disk.plant(&format!("{DIR}/{:020}.log", offsets[0]), &batches(offsets));
+    }
+    let end = segments.concat().last().unwrap() + 1;
+    disk.plant(
+        "recovery-point-offset-checkpoint",
+        format!("0\n1\norders 0 {end}\n").as_bytes(),
+    );
+
+    let (log, _) = open(&disk, COMPACTED).unwrap();
+    block_on(log.close()).unwrap();
+    disk
+}
+
+/// The offsets that consumers get, wherever they start. Panics at a record with a wrong offset.
+fn served(log: &Log) -> Vec<i64> {
+    let end = log.log_end_offset().offset();
+    let mut offsets = std::collections::BTreeSet::new();
+    for from in 0..end.get() {
+        let Ok(slice) = block_on(log.view().read(Offset(from), 1 << 20, end, true)) else {
+            continue;
+        };
+
+        let mut bytes = block_on(slice.bytes()).unwrap();
+        while let Some(batch) = Batch::split_first(&mut bytes).unwrap()
+            && batch.check_crc().is_ok()
+        {
+            let offset = batch.header.base_offset.get();
+            assert!(
+                batch.bytes == batches(&[offset]),
+                "another record is at {offset}"
+            );
+            offsets.insert(offset);
+        }
+    }
+    offsets.into_iter().collect()
+}
+
 /// Two rolled segments as Kafka's cleaner leaves them, and an active one, synced up to 40. The
 /// batches have one record each: 3, 4, 9 | none up to 30 | 33 | the next is 40.
 fn cleaned(recovery_point: i64) -> CrashDisk {
@@ -21,15 +74,9 @@ fn cleaned(recovery_point: i64) -> CrashDisk {
     let log = block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL)).unwrap();
     drop(log);
 
-    let bytes = |offsets: &[i64]| -> Vec<u8> {
-        offsets
-            .iter()
-            .flat_map(|offset| raw(*offset as u32, 1, *offset, 2).to_vec())
-            .collect()
-    };
-    disk.plant(&join(DIR, "00000000000000000000.log"), &bytes(&[3, 4, 9]));
-    disk.plant(&join(DIR, "00000000000000000020.log"), &bytes(&[]));
-    disk.plant(&join(DIR, "00000000000000000030.log"), &bytes(&[33, 39]));
+    disk.plant(&join(DIR, "00000000000000000000.log"), &batches(&[3, 4, 9]));
+    disk.plant(&join(DIR, "00000000000000000020.log"), &batches(&[]));
+    disk.plant(&join(DIR, "00000000000000000030.log"), &batches(&[33, 39]));
     disk.plant(
         "recovery-point-offset-checkpoint",
         format!("0\n1\norders 0 {recovery_point}\n").as_bytes(),
@@ -88,23 +135,124 @@ fn a_log_cleaned_by_kafka_opens_and_reads_skip_its_holes() {
 }
 
 #[test]
-fn the_same_holes_are_damage_in_a_log_that_was_never_compacted() {
-    let error = open(&cleaned(40), SMALL).unwrap_err();
-    assert!(
-        matches!(
-            error,
-            LogError::Damaged {
-                offset: Offset(0),
-                ..
-            }
-        ),
-        "{error}"
-    );
+fn the_batches_show_that_a_log_was_once_compacted() {
+    let disk = cleaned(40);
+    let (log, _) = open(&disk, SMALL).unwrap();
+    assert_eq!(served(&log), [3, 4, 9, 33, 39]);
+    assert!(log.config().compacted);
+}
 
-    assert!(
-        error.to_string().contains("cleanup.policy=compact"),
-        "{error}"
-    );
+#[test]
+fn a_lost_segment_or_a_moved_batch_does_not_look_like_compaction() {
+    for first_segment in [[0, 1, 2], [0, 3, 2], [0, 1, 6], [0, 5, 6]] {
+        let disk = closed(&[&[0, 1, 2], &[3], &[4, 5]]);
+        disk.plant(FIRST, &batches(&first_segment));
+        if first_segment == [0, 1, 2] {
+            disk.vanish(&join(DIR, "00000000000000000003.log"));
+        }
+        let error = open(&disk, SMALL).unwrap_err();
+        assert!(matches!(error, LogError::Damaged { .. }), "{error}");
+    }
+}
+
+/// The opening reads only the ends of these segments.
+#[test]
+fn holes_that_nothing_has_announced_are_skipped_in_an_adopted_segment() {
+    let offsets = [0, 1, 5, 9, 10, 11, 12, 13, 14, 15];
+    let disk = closed(&[&offsets, &[16]]);
+    let (mut log, report) = open(&disk, SMALL).unwrap();
+    assert!(report.segments_adopted > 0 && !log.config().compacted);
+    assert_eq!(served(&log)[..10], offsets);
+
+    let scrubbed = crate::scrub::scrub(&log, 0);
+    assert_eq!(log.apply_scrub(scrubbed), 0);
+    assert!(log.config().compacted);
+
+    block_on(log.truncate_to(Offset(10))).unwrap();
+    assert_eq!(served(&log), [0, 1, 5, 9]);
+}
+
+/// Batches alone, in pairs and in runs.
+const SCATTERED: [i64; 11] = [0, 4, 8, 9, 14, 15, 16, 17, 19, 24, 29];
+
+#[test]
+fn no_batch_is_served_or_skipped_after_it_has_moved_into_a_hole() {
+    let len = batches(&[0]).len();
+    for (number, right) in SCATTERED.into_iter().enumerate() {
+        for wrong in (0..30).filter(|wrong| *wrong != right) {
+            let disk = closed(&[&SCATTERED, &[30]]);
+            let (mut log, _) = open(&disk, COMPACTED).unwrap();
+            disk.tamper(FIRST, |bytes| bytes[number * len + 7] = wrong as u8);
+            let is_refused =
+                |log: &Log| block_on(log.view().read(Offset(right), 1, Offset(31), true)).is_err();
+            assert!(is_refused(&log), "{right} at {wrong}");
+            assert!(served(&log).starts_with(&SCATTERED[..number]));
+
+            let scrubbed = crate::scrub::scrub(&log, 0);
+            assert_eq!(log.apply_scrub(scrubbed), 1, "{right} at {wrong}");
+            assert_eq!(served(&log).len(), SCATTERED.len(), "{right} at {wrong}");
+        }
+    }
+}
+
+#[test]
+fn a_rebuilt_index_does_not_confirm_a_batch_that_has_moved() {
+    let disk = closed(&[&SCATTERED, &[30]]);
+    disk.tamper(FIRST, |bytes| bytes[batches(&[0]).len() + 7] = 6);
+    disk.vanish(&join(DIR, "leader-epoch-checkpoint"));
+
+    for adopted in [0, 1] {
+        let (log, report) = open(&disk, COMPACTED).unwrap();
+        assert_eq!(report.segments_adopted, adopted);
+        assert_eq!(served(&log)[..3], [0, 8, 9]);
+    }
+}
+
+#[test]
+fn a_batch_between_two_damaged_ones_is_served_only_at_its_own_offset() {
+    let len = batches(&[0]).len();
+    let contiguous: Vec<i64> = (0..11).collect();
+    for (offsets, config) in [(&contiguous[..], SMALL), (&SCATTERED[..], COMPACTED)] {
+        for number in 1..9 {
+            // The neighbours lose their last byte, or all bytes.
+            for (kept, shift) in [
+                (len - 1, 0),
+                (len - 1, 1),
+                (len - 1, -1),
+                (0, 1),
+                (0, -1),
+                (0, 2),
+            ] {
+                let disk = closed(&[offsets, &[offsets[10] + 1]]);
+                let (mut log, _) = open(&disk, config).unwrap();
+                disk.tamper(FIRST, |bytes| {
+                    bytes[number * len + 7] = (offsets[number] + shift) as u8;
+                    for neighbour in [number - 1, number + 1] {
+                        bytes[neighbour * len..][kept..len].fill(0x7f);
+                    }
+                });
+                served(&log);
+
+                let scrubbed = crate::scrub::scrub(&log, 0);
+                log.apply_scrub(scrubbed);
+                assert_eq!(served(&log).contains(&offsets[number]), shift == 0);
+            }
+        }
+    }
+}
+
+/// Kafka's cleaner writes several batches at once, and indexes the first with the offset of the last.
+#[test]
+fn an_index_entry_of_kafka_contradicts_no_batch() {
+    let disk = closed(&[&SCATTERED, &[30]]);
+    let len = batches(&[0]).len() as u32;
+    let entries = [9, len, 29, 8 * len].map(u32::to_be_bytes).concat();
+    disk.plant(&FIRST.replace(".log", ".index"), &entries);
+
+    let (log, report) = open(&disk, COMPACTED).unwrap();
+    assert_eq!(report.segments_adopted, 1);
+    assert_eq!(served(&log)[..11], SCATTERED);
+    assert_eq!(crate::scrub::scrub(&log, 0).damage, []);
 }
 
 #[test]

@@ -30,7 +30,7 @@ use crate::names::{SegmentFile, join, segment_file};
 use crate::read::chain::{Chain, Link};
 use crate::read::walk::Walk;
 use crate::segment::Segment;
-use crate::segment::index::{BatchShape, OFFSET_ENTRY_LEN, TIME_ENTRY_LEN};
+use crate::segment::index::{OFFSET_ENTRY_LEN, TIME_ENTRY_LEN};
 use crate::segment::scan::{Scan, Step};
 use crate::{Log, LogView};
 
@@ -96,7 +96,7 @@ impl Log {
                 end: segment.end,
                 size: u64::from(segment.size),
                 first_timestamp: segment.first_timestamp(),
-                max_timestamp: segment.max_timestamp().map(|(newest, _)| newest),
+                newest: segment.age().newest,
             });
         }
 
@@ -228,7 +228,12 @@ impl Cleaning {
             filter.aborted = Vec::new();
 
             let mut result = self.clean_into(context, &old, &mut new).await;
-            let is_changed = count > 1 || self.filter_mut().is_changed;
+
+            // Kafka and earlier releases did not index the batches beside holes.
+            let (entries_before, _) = old[0].entries();
+            let (entries, _) = new.segment.entries();
+            let gains_entries = new.segment.has_holes && entries > entries_before;
+            let is_changed = count > 1 || gains_entries || self.filter_mut().is_changed;
             if result.is_ok() && is_changed {
                 let aborted = std::mem::take(&mut self.filter_mut().aborted);
                 result = new.seal(&aborted).await.map_err(CleanError::of_write);
@@ -503,8 +508,8 @@ async fn write(new: &mut NewSegment, batches: &[Batch]) -> Result<u64, CleanErro
         segment.has_holes |= batch.header.base_offset > *next;
         *next = batch.header.next_offset();
 
-        let shape = BatchShape::of(segment.size, &batch.header);
-        segment.growing_mut().batch(shape);
+        let position = segment.size;
+        segment.growing_mut().add(position, &batch.header);
         segment.size += batch.bytes.len() as u32;
     }
 
@@ -522,9 +527,8 @@ struct Batches {
 
 impl Batches {
     fn of(view: &LogView, segment: &Segment) -> Batches {
-        let file = segment.file.clone();
         let size = u64::from(segment.size);
-        let scan = Scan::new(file, size, segment.base, None).over(segment.has_holes);
+        let scan = Scan::of(segment);
         Batches {
             scan,
             chain: Chain::within(view, segment, Link::From(segment.base)),
@@ -548,7 +552,9 @@ impl Batches {
             let offset = self.scan.next_offset();
             let damaged = |reason| CleanError::Damaged { offset, reason };
 
-            match self.scan.step().await.map_err(CleanError::Read)? {
+            let step = self.scan.step().await.map_err(CleanError::Read)?;
+            self.chain.has_holes |= self.scan.has_holes();
+            match step {
                 Step::Batch { batch, .. } => {
                     self.chain.follow(&batch.header).map_err(damaged)?;
                     bytes += batch.bytes.len();

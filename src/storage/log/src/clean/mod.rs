@@ -9,7 +9,7 @@
 //! Never cleaned: the active segment, and records at or above the high watermark (KAFKA-13194) or
 //! the first open transaction. Cleaning does not change the start and end offsets of a log. A
 //! merged segment ends at the end of the last segment in its group: the last batch stays, even if
-//! it is empty.
+//! it is empty. Consumers do not get it ([`crate::FileSlice::has_empty_batches`]).
 
 mod check_swap;
 mod cleaning;

@@ -32,8 +32,8 @@ pub struct SegmentFacts {
     pub size: u64,
     /// The largest timestamp of its first batch.
     pub first_timestamp: Option<Timestamp>,
-    /// Its largest timestamp.
-    pub max_timestamp: Option<Timestamp>,
+    /// Its largest timestamp, or when it was last written if its records have none.
+    pub newest: Timestamp,
 }
 
 /// The dirty section of a log.
@@ -56,7 +56,7 @@ pub struct DirtySection {
 /// high watermark (KAFKA-13194), or the first offset of a transaction that is still open there.
 ///
 /// The active segment is never cleaned. A segment with a record younger than the minimum lag is not
-/// cleaned either, nor is any segment after it. A segment without timestamps counts as young.
+/// cleaned either, nor is any segment after it.
 pub fn measure(
     rolled: &[SegmentFacts],
     log_start: Offset,
@@ -79,9 +79,8 @@ pub fn measure(
     // Cleaning stops at the stable offset, the active segment, or the first young segment.
     let mut bound = stable.min(active);
     if rules.min_lag_ms > 0 {
-        let is_young = |segment: &SegmentFacts| match segment.max_timestamp {
-            Some(newest) => now.get().saturating_sub(newest.get()) < rules.min_lag_ms,
-            None => true,
+        let is_young = |segment: &SegmentFacts| {
+            now.get().saturating_sub(segment.newest.get()) < rules.min_lag_ms
         };
         let first_young = rolled
             .iter()
@@ -182,7 +181,7 @@ mod tests {
             end: Offset(n * 10 + 10),
             size: 100,
             first_timestamp: Some(Timestamp(n * 10 + 1)),
-            max_timestamp: Some(Timestamp(n * 10 + 10)),
+            newest: Timestamp(n * 10 + 10),
         };
         (0..count).map(segment).collect()
     }
@@ -220,18 +219,6 @@ mod tests {
         };
         assert_eq!(dirt(None, 99, &rules, 50).end, Offset(30));
         assert_eq!(dirt(None, 99, &rules, 49).end, Offset(20));
-        let mut timeless = rolled(4);
-        timeless[1].max_timestamp = None;
-
-        let left = measure(
-            &timeless,
-            Offset(0),
-            None,
-            Offset(99),
-            &rules,
-            Timestamp(1000),
-        );
-        assert_eq!(left.end, Offset(10));
     }
 
     #[test]

@@ -64,6 +64,7 @@ impl NewSegment {
 
     /// Writes the index files and the transaction index with `aborted`, and syncs everything.
     pub(super) async fn seal(&mut self, aborted: &[AbortedTxn]) -> io::Result<()> {
+        self.segment.save_age().await;
         self.segment.growing_mut().finish();
         self.segment.has_holes |= self.next < self.segment.end;
         let index =

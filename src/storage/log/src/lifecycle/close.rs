@@ -50,6 +50,7 @@ impl Log {
                 .file
                 .set_len(u64::from(self.active.size))
                 .await?;
+            self.active.save_age().await;
             files.push(self.active.file.clone());
         }
 

@@ -123,6 +123,7 @@ impl Opener<'_> {
         }
 
         adopted!(to_adopted(check_markers(&segment).await)?);
+        segment.restore_age().await?;
         Ok(Ok(segment))
     }
 
@@ -162,7 +163,11 @@ impl Opener<'_> {
         Ok(Ok(segment))
     }
 
-    async fn entries<T: Entry>(&self, base: Offset, kind: SegmentFile) -> Adopted<Entries<T>> {
+    pub(super) async fn entries<T: Entry>(
+        &self,
+        base: Offset,
+        kind: SegmentFile,
+    ) -> Adopted<Entries<T>> {
         let path = self.path(base, kind);
         let file: Arc<dyn File> = match self.disk.open(&path, Open::Read).await {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {

@@ -14,6 +14,7 @@
 mod adopt;
 mod below_start;
 mod format5;
+mod holes;
 mod rebuild;
 pub mod recovery;
 mod reindex;
@@ -158,6 +159,7 @@ impl Log {
             }
 
             for _ in 0..READS_MAX {
+                let config = with_holes(config, points, dir);
                 if let Some(opened) = Log::open_once(disk, points, dir, &files, config, now).await?
                 {
                     return Ok(opened);
@@ -173,7 +175,7 @@ impl Log {
     }
 
     /// One attempt of `open_lazily`. `None` if the disk lost data between two reads, because it was
-    /// only in the cache after a failed sync.
+    /// only in the cache after a failed sync, or if the log turned out to be compacted.
     async fn open_once(
         disk: &Arc<dyn Disk>,
         points: &RecoveryPoints,
@@ -234,6 +236,19 @@ impl Log {
             .find_served(entries, &bases, start, is_clean)
             .await
             .map_err(io("reading its segments failed"))?;
+
+        let was_compacted = Box::pin(opener.finds_compaction(&found, &bases, is_clean)).await;
+        if was_compacted.map_err(io("reading its segments failed"))? {
+            tracing::info!(
+                log = dir,
+                "the batches show that this log was once compacted"
+            );
+            points.cleaned().set(dir, bases[0]);
+            let flushed = points.cleaned().flush().await;
+            flushed.map_err(io("writing the cleaner checkpoint failed"))?;
+            return Ok(None);
+        }
+
         let plan = opener.plan_recovery(&found, start, is_clean)?;
 
         remove_deleted(disk, dir, entries)
@@ -610,6 +625,7 @@ impl Opener<'_> {
             rolled: rolled.into_iter().collect(),
             active,
             active_created: self.now,
+            loaded_at: self.now,
             epochs: Arc::new(std::mem::take(&mut found.epochs)),
             producers: std::mem::take(&mut found.producers),
             damaged: Arc::default(),

@@ -20,7 +20,7 @@ use crate::files::listing::of_kind;
 use crate::names::{LEADER_EPOCH_CHECKPOINT, SegmentFile, join, parent, resume_point_of};
 use crate::open::Opener;
 use crate::producers::{ProducerBatch, Producers};
-use crate::segment::index::{self, BatchShape, Entries, IndexFiles};
+use crate::segment::index::{self, Entries, IndexFiles};
 use crate::segment::remove::remove_segment;
 use crate::segment::scan::{CHUNK, Scan, Step};
 use crate::segment::txn_index::{AbortedTxn, TxnIndex};
@@ -310,8 +310,7 @@ impl Opener<'_> {
     async fn update_producers(&self, known: Offset, found: &mut Findings) -> io::Result<()> {
         for segment in found.segments.iter().filter(|segment| segment.end > known) {
             let len = u64::from(segment.size);
-            let mut scan = Scan::new(segment.file.clone(), len, segment.base, None)
-                .over(self.config.compacted);
+            let mut scan = Scan::of(segment);
             found.bytes_scanned += len;
 
             loop {
@@ -503,6 +502,10 @@ impl Opener<'_> {
         )
         .over(self.config.compacted)
         .from(resumed_at);
+        if let Some(indexed) = Box::pin(self.with_stored_indexes(&segment, next)).await? {
+            scan = scan.witnessed_by(&indexed);
+        }
+
         let mut fault =
             (len > i32::MAX as u64).then(|| Fault::Torn(format!("a segment of {len} bytes")));
         loop {
@@ -546,9 +549,7 @@ impl Opener<'_> {
                 break;
             }
 
-            segment
-                .growing_mut()
-                .batch(BatchShape::of(position as u32, &header));
+            segment.growing_mut().add(position as u32, &header);
             found
                 .epochs
                 .assign(header.partition_leader_epoch, header.base_offset);
@@ -586,6 +587,7 @@ impl Opener<'_> {
             fault,
         });
 
+        segment.restore_age().await?;
         found.segments.push(segment);
         found.aborted.push(aborted);
         found.first_unsynced.push(first_unsynced);
@@ -749,6 +751,7 @@ impl Opener<'_> {
         // power loss
         let last = found.segments.last().expect("at least one segment");
         last.file.set_len(u64::from(last.size)).await?;
+        last.save_age().await;
         for result in self.disk.sync_many(&files).await {
             result?;
         }

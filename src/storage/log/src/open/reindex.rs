@@ -11,7 +11,7 @@ use milena_types::Offset;
 use crate::ReadError;
 use crate::open::Opener;
 use crate::read::walk::Walk;
-use crate::segment::index::{BatchShape, Entry, IndexBuilder, OffsetEntry, TimeEntry};
+use crate::segment::index::{Entry, IndexBuilder, OffsetEntry, TimeEntry};
 use crate::segment::{Segment, SegmentIndex};
 
 /// Bytes of index entries that are kept, besides those of the segment that is being read. With
@@ -69,7 +69,7 @@ impl Opener<'_> {
             }
 
             end = header.next_offset();
-            index.batch(BatchShape::of(position as u32, &header));
+            index.add(position as u32, &header);
         }
 
         index.finish();

@@ -16,6 +16,9 @@ pub const BATCHES_RETAINED: usize = 5;
 /// The coordinator epoch of a producer without a completed transaction.
 pub const NO_COORDINATOR_EPOCH: i32 = -1;
 
+/// Far longer than the two minutes for which a client repeats a batch by default.
+const RETRY_GRACE_MAX_MS: i64 = 15 * 60_000;
+
 /// A batch that was appended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BatchMetadata {
@@ -29,8 +32,6 @@ pub struct BatchMetadata {
     pub last_offset: Offset,
     /// Its largest timestamp.
     pub max_timestamp: Timestamp,
-    /// The LogAppendTime of the batch, or none with CreateTime.
-    pub log_append_time: Timestamp,
 }
 
 /// The state of a producer.
@@ -213,7 +214,6 @@ impl ProducerEntry {
             first_offset: base,
             last_offset: base.plus(i64::from(batch.last_offset_delta)),
             max_timestamp: batch.max_timestamp,
-            log_append_time: batch.log_append_time,
         });
 
         always!(self.batches.len() <= BATCHES_RETAINED);
@@ -255,8 +255,20 @@ impl ProducerEntry {
         }
     }
 
-    pub(super) fn is_expired(&self, now: Timestamp, expiration_ms: i64) -> bool {
-        self.transaction_start.is_none()
-            && now.get().saturating_sub(self.last_seen.get()) >= expiration_ms
+    /// See [`super::Producers::expire`].
+    pub(super) fn is_expired(
+        &self,
+        now: Timestamp,
+        expiration_ms: i64,
+        loaded_at: Timestamp,
+    ) -> bool {
+        let idle_ms = now.get().saturating_sub(self.last_seen.get());
+        let looks_expired = now.get().saturating_sub(self.last_timestamp.get()) >= expiration_ms;
+        let idle_max_ms = if looks_expired && self.last_seen <= loaded_at {
+            (expiration_ms / 10).min(RETRY_GRACE_MAX_MS)
+        } else {
+            expiration_ms
+        };
+        self.transaction_start.is_none() && idle_ms >= idle_max_ms
     }
 }

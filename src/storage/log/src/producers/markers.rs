@@ -27,7 +27,7 @@ pub struct NewMarker {
 pub enum MarkerVerdict {
     /// Append it.
     Append,
-    /// It is in the log already, or would change nothing there. It may not be committed yet.
+    /// It is in the log already. It may not be committed yet.
     Written,
 }
 
@@ -61,8 +61,9 @@ impl Producers {
             });
         }
 
-        let is_known = new.raises_epoch || coordinator_epoch == entry.coordinator_epoch();
-        if new.epoch == current && !is_open && is_known {
+        // Without a new epoch, a repeated marker looks like that of a transaction without batches.
+        let has_begun_epoch = new.raises_epoch && entry.batches().next().is_none();
+        if new.epoch == current && has_begun_epoch {
             Ok(MarkerVerdict::Written)
         } else {
             Ok(MarkerVerdict::Append)
@@ -88,7 +89,6 @@ mod tests {
             last_sequence: Sequence(0),
             last_offset_delta: 0,
             max_timestamp: Timestamp(1),
-            log_append_time: Timestamp::NONE,
             is_transactional: true,
             is_control: marker.is_some(),
             marker,
@@ -154,13 +154,13 @@ mod tests {
 
     #[test]
     fn markers_of_version_1_have_the_epoch_of_their_transaction() {
-        use MarkerVerdict::{Append, Written};
+        use MarkerVerdict::Append;
 
         let open = [batch(3, None)];
         assert_eq!(judge(&open, 3, 1, false), Some(Append));
         assert_eq!(judge(&open, 2, 1, false), None);
         let ended = [batch(3, None), batch(3, Some(marker(1)))];
-        assert_eq!(judge(&ended, 3, 1, false), Some(Written));
+        assert_eq!(judge(&ended, 3, 1, false), Some(Append));
         assert_eq!(
             judge(&ended, 3, 2, false),
             Some(Append),

@@ -15,7 +15,7 @@ mod transactions;
 
 use std::collections::BTreeMap;
 
-use milena_batch::{Batch, BatchHeader, EndMarker, Limits, TimestampType, read_end_marker};
+use milena_batch::{Batch, BatchHeader, EndMarker, Limits, read_end_marker};
 use milena_probe::always;
 use milena_types::{Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
@@ -50,8 +50,6 @@ pub struct ProducerBatch {
     pub last_offset_delta: i32,
     /// Its largest timestamp.
     pub max_timestamp: Timestamp,
-    /// The LogAppendTime of the batch, or none with CreateTime.
-    pub log_append_time: Timestamp,
     /// Whether it belongs to a transaction.
     pub is_transactional: bool,
     /// Whether it has control records. From an idempotent producer, that is a transaction marker.
@@ -83,10 +81,6 @@ impl ProducerBatch {
             last_sequence: header.last_sequence(),
             last_offset_delta: header.last_offset_delta,
             max_timestamp: header.max_timestamp,
-            log_append_time: match header.attributes.timestamp_type() {
-                TimestampType::LogAppendTime => header.max_timestamp,
-                TimestampType::CreateTime => Timestamp::NONE,
-            },
             is_transactional: header.attributes.is_transactional(),
             is_control: header.attributes.is_control(),
             marker: None,
@@ -203,9 +197,13 @@ impl Producers {
     ///
     /// This uses the node's clock. Kafka uses the timestamp of the newest batch, so it removes a
     /// producer of old data at once, and at every restart, and then appends its retries twice.
-    pub fn expire(&mut self, now: Timestamp, expiration_ms: i64) {
+    ///
+    /// Up to `loaded_at`, the log has read its batches from the disk or from a leader, so they may be
+    /// much older than they seem. If Kafka would remove such a producer, it gets only enough time
+    /// for its retries. Otherwise restarts and new replicas would keep producers for ever.
+    pub fn expire(&mut self, now: Timestamp, expiration_ms: i64, loaded_at: Timestamp) {
         self.entries
-            .retain(|_, entry| !entry.is_expired(now, expiration_ms));
+            .retain(|_, entry| !entry.is_expired(now, expiration_ms, loaded_at));
         self.check_invariants();
     }
 

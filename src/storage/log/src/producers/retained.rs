@@ -34,11 +34,8 @@ impl Producers {
         for (id, entry) in self.entries() {
             let batches: Vec<&BatchMetadata> = entry.batches().collect();
 
-            // The snapshot has only the last batch, and not its LogAppendTime.
-            let has_append_time = batches
-                .iter()
-                .any(|batch| batch.log_append_time != Timestamp::NONE);
-            if batches.len() < 2 && !has_append_time {
+            // The snapshot has only the last batch.
+            if batches.len() < 2 {
                 continue;
             }
 
@@ -52,7 +49,8 @@ impl Producers {
                 bytes.put_i64(batch.first_offset.get());
                 bytes.put_i64(batch.last_offset.get());
                 bytes.put_i64(batch.max_timestamp.get());
-                bytes.put_i64(batch.log_append_time.get());
+                // Earlier releases answer a retry with this field.
+                bytes.put_i64(batch.max_timestamp.get());
             }
         }
 
@@ -105,12 +103,12 @@ impl Producers {
 }
 
 fn decode_batch(rest: &mut Bytes) -> BatchMetadata {
+    let mut rest = rest.split_to(BATCH);
     BatchMetadata {
         first_sequence: Sequence(rest.get_i32()),
         last_sequence: Sequence(rest.get_i32()),
         first_offset: Offset(rest.get_i64()),
         last_offset: Offset(rest.get_i64()),
         max_timestamp: Timestamp(rest.get_i64()),
-        log_append_time: Timestamp(rest.get_i64()),
     }
 }

@@ -170,7 +170,6 @@ fn decode_entry(
             first_offset: Offset(known.last_offset - i64::from(known.offset_delta)),
             last_offset: Offset(known.last_offset),
             max_timestamp: Timestamp(known.timestamp),
-            log_append_time: Timestamp::NONE,
         });
     }
 

@@ -16,7 +16,6 @@ fn batch(epoch: i16, first: i32, count: i32) -> ProducerBatch {
         last_sequence: Sequence(first).plus(count - 1),
         last_offset_delta: count - 1,
         max_timestamp: Timestamp(1000),
-        log_append_time: Timestamp::NONE,
         is_transactional: false,
         is_control: false,
         marker: None,
@@ -160,9 +159,9 @@ fn inactive_producers_expire_unless_they_have_an_open_transaction() {
         ..batch(0, 0, 1)
     };
     sink.append(open).unwrap();
-    sink.producers.expire(Timestamp(1099), 100);
+    sink.producers.expire(Timestamp(1099), 100, Timestamp::NONE);
     assert_eq!(sink.producers.entries().count(), 2);
-    sink.producers.expire(Timestamp(1100), 100);
+    sink.producers.expire(Timestamp(1100), 100, Timestamp::NONE);
     let left: Vec<_> = sink.producers.entries().map(|(id, _)| id).collect();
     assert_eq!(left, [ProducerId(8)]);
 }

@@ -4,9 +4,26 @@
 use milena_types::Offset;
 
 use crate::segment::txn_index::AbortedTxn;
-use crate::{LogView, ReadError};
+use crate::{FileSlice, LogView, ReadError};
 
 impl LogView {
+    /// The aborted transactions that Kafka sends with `slice`, which was read at `from`: those up to
+    /// the next entry of the offset index.
+    pub async fn aborted_around(
+        &self,
+        from: Offset,
+        slice: &FileSlice,
+    ) -> Result<Vec<AbortedTxn>, ReadError> {
+        let segment = self.segment_of(slice.base_offset.max(from))?;
+        let end = slice.position + (slice.len + slice.partial_len) as u64;
+        let entries = segment.entries_from(end).await?;
+        let indexed = entries
+            .first()
+            .map_or(segment.end, |entry| segment.at(entry.relative_offset));
+        self.aborted_transactions(from, indexed.max(slice.next_offset))
+            .await
+    }
+
     /// The aborted transactions with records in `from..upto`, in the order of their markers, which
     /// a read_committed consumer must skip. As in Kafka, the result may include others.
     pub async fn aborted_transactions(

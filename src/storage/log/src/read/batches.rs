@@ -2,20 +2,17 @@
 //! forward in a few reads of limited size, and each is compared with the previous one. Records are
 //! read only if something does not fit.
 
-use bytes::BytesMut;
-use milena_batch::{BatchHeader, HEADER_LEN, MAGIC, StoredBatch};
+use milena_batch::{BatchHeader, HEADER_LEN, MAGIC};
 use milena_probe::{always, buggify, reachable};
 use milena_types::Offset;
 
 use super::walk::{Walk, ends_early};
 use crate::segment::Segment;
+use crate::segment::witness::is_intact;
 use crate::{FileSlice, LogView, ReadError};
 
 /// Bytes that one read loads: headers, and short batches between them.
 const WINDOW: usize = 64 << 10;
-/// Batches before damage are checked by their checksum up to this size. Requests of the usual
-/// maximum size cannot contain larger ones.
-const CHECKED_MAX: usize = 100 << 20;
 
 impl LogView {
     /// Complete batches of one segment, starting with the one that contains `from`: at most
@@ -37,6 +34,8 @@ impl LogView {
             base_offset: from,
             next_offset: from,
             more: false,
+            partial_len: 0,
+            has_empty_batches: false,
         };
         if from >= below.min(self.log_end_offset.offset()) {
             return Ok(nothing);
@@ -80,6 +79,8 @@ impl LogView {
             end,
             next_offset,
             more,
+            partial_len,
+            has_empty_batches,
         } = end_of_read(segment, &mut walk, start, first, limit, below).await?;
         always!(
             end >= first_end && end <= limit.max(first_end),
@@ -96,6 +97,8 @@ impl LogView {
             base_offset: first.base_offset,
             next_offset,
             more: more || below < requested_below,
+            partial_len,
+            has_empty_batches,
             ..nothing
         })
     }
@@ -114,7 +117,7 @@ impl LogView {
             let found = walk
                 .find_or_end(from, |header| header.last_offset() >= from)
                 .await?;
-            let hole = segment.has_holes || from < segment.base;
+            let hole = walk.has_holes() || from < segment.base;
 
             match found {
                 // no checksum covers a base offset, so it may be corrupted. The header of a wrapper
@@ -164,6 +167,8 @@ struct End {
     next_offset: Offset,
     /// Whether there are more records below the bound.
     more: bool,
+    partial_len: usize,
+    has_empty_batches: bool,
 }
 
 /// The end of the last batch that respects both bounds. The first batch is always
@@ -182,12 +187,16 @@ async fn end_of_read(
     let left = usize::try_from(limit.saturating_sub(walk.position)).unwrap_or(usize::MAX);
     walk.widen(WINDOW.min(left.saturating_add(HEADER_LEN)));
 
+    let mut has_empty_batches = false;
     loop {
         let end = walk.position;
+        has_empty_batches |= last_header.records_count == 0;
         let here = |more| End {
             end,
             next_offset: last_header.next_offset(),
             more,
+            partial_len: 0,
+            has_empty_batches,
         };
         if last_header.next_offset() >= below {
             return Ok(here(false));
@@ -204,7 +213,12 @@ async fn end_of_read(
 
         match next {
             Ok((_, header)) if header.last_offset() >= below => return Ok(here(false)),
-            Ok(_) if walk.position > limit => return Ok(here(true)),
+            Ok(_) if walk.position > limit => {
+                return Ok(End {
+                    partial_len: limit.saturating_sub(end) as usize,
+                    ..here(true)
+                });
+            }
             Ok((position, header)) => {
                 last_position = position;
                 last_header = header;
@@ -222,30 +236,10 @@ async fn end_of_read(
                 return Ok(End {
                     end: last_position,
                     next_offset: last_header.base_offset,
-                    more: true,
+                    ..here(true)
                 });
             }
             Err(error) => return Err(error),
         }
     }
-}
-
-/// Whether the batch at `position` passes its checksum. The next header does not fit, and either of
-/// them may be corrupted.
-async fn is_intact(
-    segment: &Segment,
-    position: u64,
-    header: &BatchHeader,
-) -> Result<bool, ReadError> {
-    if header.total_len() > CHECKED_MAX {
-        return Ok(false);
-    }
-
-    let mut bytes = BytesMut::zeroed(header.total_len());
-    if segment.file.read_up_to_at(position, &mut bytes).await? < header.total_len() {
-        return Ok(false);
-    }
-
-    let batch = StoredBatch::split_first(&mut bytes.freeze());
-    Ok(matches!(batch, Ok(Some(batch)) if batch.check_crc().is_ok()))
 }

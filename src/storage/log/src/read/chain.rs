@@ -2,8 +2,7 @@
 //! offset, length, leader epoch), so they are trusted only if they fit the neighbouring batches.
 //! Pure.
 //!
-//! One case cannot be detected: a base offset that changed to another one within a hole left by
-//! compaction.
+//! A base offset that has moved within a hole still fits; `segment::witness` finds that.
 
 use std::sync::Arc;
 
@@ -32,8 +31,8 @@ pub(crate) struct Chain {
     /// The start and end offsets of the segment.
     base: Offset,
     end: Offset,
-    has_holes: bool,
-    next: Link,
+    pub has_holes: bool,
+    pub next: Link,
 }
 
 impl Chain {

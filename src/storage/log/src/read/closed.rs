@@ -7,6 +7,7 @@ use bytes::{Bytes, BytesMut};
 use milena_runtime::{File, io};
 use milena_types::{Offset, Timestamp};
 
+use super::walk::Walk;
 use crate::LogView;
 use crate::epochs::LeaderEpochs;
 use crate::segment::txn_index::ABORTED_TXN_LEN;
@@ -65,6 +66,13 @@ impl LogView {
         let mut damaged = self.damaged.ranges().iter();
         if damaged.any(|range| range.start < offsets.end && range.end > offsets.start) {
             return Err(io::Error::other("the segment is damaged"));
+        }
+
+        // The store gets a new index, which would confirm a batch that has moved into a hole.
+        if segment.has_holes {
+            let mut walk = Walk::from_start(self, segment);
+            let walked = walk.find_or_end(segment.base, |_| false).await;
+            walked.map_err(|error| io::Error::other(error.to_string()))?;
         }
 
         let mut transaction_index = BytesMut::new();

@@ -218,6 +218,8 @@ async fn search_batch<T: Send + 'static>(
         base_offset: base,
         next_offset: header.next_offset(),
         more: false,
+        partial_len: 0,
+        has_empty_batches: false,
     };
     let mut bytes = slice.bytes().await?;
     let batch = StoredBatch::split_first(&mut bytes).map_err(corrupt)?;

@@ -54,6 +54,10 @@ pub struct FileSlice {
     /// Whether there are more records below the bound, in a later segment or because of the size
     /// limit.
     pub more: bool,
+    /// The bytes of the next batch that fit the size limit, if that has ended the slice.
+    pub partial_len: usize,
+    /// Whether compaction has removed all records of one of the batches.
+    pub has_empty_batches: bool,
 }
 
 impl FileSlice {

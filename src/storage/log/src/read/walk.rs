@@ -1,61 +1,56 @@
-//! Reads the batch headers of a segment in a few reads of limited size. It never reads records.
+//! Walks over the batch headers of a segment, and checks each against its surroundings.
 
-use std::sync::Arc;
-
-use milena_batch::{BatchHeader, HEADER_LEN, STORED_LEN_MIN, parse_stored_header};
+use milena_batch::{BatchHeader, MAGIC};
 use milena_probe::reachable;
-use milena_runtime::File;
 use milena_types::Offset;
 
 use super::chain::{Chain, Link};
 use crate::segment::Segment;
+use crate::segment::headers::Headers;
+use crate::segment::witness::{Objection, Witness, is_intact};
 use crate::{LogView, ReadError};
 
-/// Bytes per read by default. This covers the headers of many small batches, or of a single large
-/// one, at low cost.
-const CHUNK: usize = 4096;
-/// If batches are at least this long, each header is read alone, because a larger read would copy
-/// useless data (`docs/internals/decisions/0010-header-checks-on-reads.md`).
-const LONG_BATCH: usize = 4096;
 /// How many index entries are tried before the walk starts at the beginning of the segment.
 const HINTS_MAX: usize = 3;
 
 /// An iterator over the batch headers of a segment.
 pub(crate) struct Walk {
-    file: Arc<dyn File>,
+    headers: Headers,
     size: u64,
     pub position: u64,
-    /// The expected next batch, or none if any header is accepted.
-    chain: Option<Chain>,
-    /// The bytes of the last read, and their position in the file.
-    chunk: Vec<u8>,
-    chunk_at: u64,
-    /// Bytes per read while batches are short.
-    window: usize,
-    /// The length of the previous batch.
-    last_len: usize,
+    /// `None` if any header is accepted.
+    checks: Option<Box<Checks>>,
+}
+
+/// What the next header is compared with.
+struct Checks {
+    chain: Chain,
+    witness: Witness,
+    /// The position and the header of the previous batch.
+    previous: Option<(u64, BatchHeader)>,
 }
 
 impl Walk {
     /// A walk from `position`, where a batch must start. Headers are not compared with each other.
     pub fn new(segment: &Segment, position: u32) -> Walk {
         Walk {
-            file: segment.file.clone(),
+            headers: Headers::of(segment),
             size: u64::from(segment.size),
             position: u64::from(position),
-            chain: None,
-            chunk: Vec::new(),
-            chunk_at: 0,
-            window: CHUNK,
-            last_len: 0,
+            checks: None,
         }
     }
 
     /// A walk from `position`, where a batch starts about which `next` is known. [`Walk::next`]
     /// fails if a header does not fit.
     fn chained(view: &LogView, segment: &Segment, position: u32, next: Link) -> Walk {
+        let checks = Checks {
+            chain: Chain::within(view, segment, next),
+            witness: Witness::of(segment),
+            previous: None,
+        };
         Walk {
-            chain: Some(Chain::within(view, segment, next)),
+            checks: Some(Box::new(checks)),
             ..Walk::new(segment, position)
         }
     }
@@ -110,23 +105,31 @@ impl Walk {
 
     /// The walk, if the batch at its position fits.
     async fn if_it_fits(mut self, offset: Offset) -> Result<Option<Walk>, ReadError> {
-        let header = match self.header(offset).await {
-            Ok(header) => header,
+        let before = self.checks.as_ref().map(|checks| checks.chain.next);
+        self.position = match self.next(offset).await {
+            Ok((position, _)) => position,
             Err(ReadError::Corrupt { .. }) => return Ok(None),
             Err(error) => return Err(error),
         };
 
-        // The walk has not passed the batch yet, so a copy of the chain follows it.
-        let fits = match self.chain.clone() {
-            Some(mut chain) => chain.follow(&header).is_ok(),
-            None => true,
-        };
-        Ok(fits.then_some(self))
+        // The walk goes back before the batch.
+        if let (Some(checks), Some(before)) = (&mut self.checks, before) {
+            checks.chain.next = before;
+            checks.previous = None;
+        }
+        Ok(Some(self))
     }
 
     /// Sets the number of bytes per read for the rest of the walk, while batches are short.
     pub fn widen(&mut self, window: usize) {
-        self.window = window.max(HEADER_LEN);
+        self.headers.widen(window);
+    }
+
+    /// Whether offsets may be missing in the segment, as far as the walk has seen.
+    pub fn has_holes(&self) -> bool {
+        self.checks
+            .as_ref()
+            .is_none_or(|checks| checks.chain.has_holes)
     }
 
     /// Whether the walk has reached the end of the segment.
@@ -136,7 +139,11 @@ impl Walk {
 
     /// Whether the segment may end at this position, according to the headers so far.
     pub fn may_end(&self) -> bool {
-        self.is_at_end() && self.chain.as_ref().is_none_or(Chain::may_end)
+        self.is_at_end()
+            && self
+                .checks
+                .as_ref()
+                .is_none_or(|checks| checks.chain.may_end())
     }
 
     /// The position and header of the first batch for which `wanted` is true. The walk continues
@@ -170,16 +177,21 @@ impl Walk {
     /// walk does not move.
     pub async fn next(&mut self, for_offset: Offset) -> Result<(u64, BatchHeader), ReadError> {
         let header = self.header(for_offset).await?;
-        if let Some(chain) = &mut self.chain {
-            let follows = chain.follow(&header);
-            follows.map_err(|reason| ReadError::Corrupt {
+        let position = self.position;
+        if let Some(checks) = &mut self.checks {
+            let corrupt = |reason| ReadError::Corrupt {
                 offset: for_offset,
                 reason,
-            })?;
+            };
+            if checks.needs_witness(&header)
+                && let Some(objection) = Box::pin(checks.ask_witness(position, &header)).await?
+            {
+                return Err(corrupt(objection.to_string()));
+            }
+            checks.chain.follow(&header).map_err(corrupt)?;
+            checks.previous = Some((position, header));
         }
 
-        let position = self.position;
-        self.last_len = header.total_len();
         self.position += header.total_len() as u64;
         Ok((position, header))
     }
@@ -187,57 +199,44 @@ impl Walk {
     /// The header at the current position, which must be in the segment. For a wrapper of format v0
     /// or v1, the base offset is the last offset.
     pub async fn header(&mut self, for_offset: Offset) -> Result<BatchHeader, ReadError> {
-        let corrupt = |reason: String| ReadError::Corrupt {
-            offset: for_offset,
-            reason,
+        self.headers.at(self.position, for_offset).await
+    }
+}
+
+impl Checks {
+    /// Whether the chain alone cannot confirm the offset of the next batch.
+    fn needs_witness(&self, header: &BatchHeader) -> bool {
+        let is_in_doubt = match self.chain.next {
+            Link::From(next) => self.chain.has_holes || header.base_offset > next,
+            Link::EndsBy(last) => header.last_offset() < last,
         };
-        let left = self.size.saturating_sub(self.position);
-        if left < STORED_LEN_MIN as u64 {
-            return Err(corrupt(format!(
-                "no whole header at position {}",
-                self.position
-            )));
-        }
+        is_in_doubt && header.magic == MAGIC
+    }
 
-        let end = self.position + left.min(HEADER_LEN as u64);
-        let is_in_chunk =
-            self.chunk_at <= self.position && end <= self.chunk_at + self.chunk.len() as u64;
-        if !is_in_chunk {
-            let want = if self.last_len >= LONG_BATCH {
-                HEADER_LEN
-            } else {
-                self.window
+    async fn ask_witness(
+        &mut self,
+        position: u64,
+        header: &BatchHeader,
+    ) -> Result<Option<Objection>, ReadError> {
+        let Link::From(lowest) = self.chain.next else {
+            let lowest = self.witness.segment.base;
+            return Ok(self.witness.suspicion(position, header, lowest).await?);
+        };
+
+        // Nothing may say that this log was once compacted. But a damaged length or record count in
+        // the previous batch looks like a hole, too.
+        if !self.chain.has_holes && self.witness.proves_hole(position).await? {
+            self.chain.has_holes = match &self.previous {
+                Some((position, previous)) => {
+                    is_intact(&self.witness.segment, *position, previous).await?
+                }
+                None => true,
             };
-            self.chunk.resize((want as u64).min(left) as usize, 0);
-            self.chunk_at = self.position;
-
-            let file = self.file.clone();
-            let mut chunk = std::mem::take(&mut self.chunk);
-            let read = file.read_up_to_at(self.position, &mut chunk).await?;
-            chunk.truncate(read);
-            self.chunk = chunk;
-
-            let file_end = self.position + read as u64;
-            if file_end < end {
-                reachable!("log: a segment's file was too short");
-                return Err(corrupt(format!(
-                    "the file ends at position {file_end}, but the segment ends at {}",
-                    self.size
-                )));
-            }
         }
-
-        let within = (self.position - self.chunk_at) as usize;
-        let header = parse_stored_header(&self.chunk[within..])
-            .map_err(|error| corrupt(error.to_string()))?;
-        if self.position + header.total_len() as u64 > self.size {
-            return Err(corrupt(format!(
-                "the batch at position {} is longer than its segment",
-                self.position
-            )));
+        if !self.chain.has_holes {
+            return Ok(None);
         }
-
-        Ok(header)
+        Ok(self.witness.objection(position, header, lowest).await?)
     }
 }
 

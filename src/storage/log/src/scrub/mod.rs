@@ -59,6 +59,11 @@ impl Log {
             return 0;
         }
 
+        if scrubbed.has_unexpected_holes && !self.config.compacted {
+            self.config.compacted = true;
+            self.writer.points().cleaned().set(&self.dir, self.start);
+        }
+
         let mut newly_damaged = 0;
         for Damage {
             offsets,

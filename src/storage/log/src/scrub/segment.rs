@@ -58,6 +58,8 @@ pub struct Scrubbed {
     pub(super) right_index: Option<(IndexBuilder, String)>,
     /// The correct entries, if the transaction index is wrong or missing.
     pub(super) right_aborted: Option<Vec<AbortedTxn>>,
+    /// Whether the segment shows that the log was compacted, which nothing had recorded.
+    pub(super) has_unexpected_holes: bool,
 }
 
 /// A range of damaged offsets.
@@ -118,7 +120,7 @@ impl Scrub {
                 Found::Batch(header) => {
                     let shape = BatchShape::of(position as u32, &header);
                     entries.batch(&shape);
-                    index.batch(shape);
+                    index.add(shape.position, &header);
 
                     let read = scan.position() - throttled_to;
                     throttled_to = scan.position();
@@ -165,10 +167,15 @@ impl Scrub {
         );
 
         let right_index = match entries.finish() {
+            // The index may be the only witness against a batch that has moved.
+            Some(_) if segment.has_holes && !damage.is_empty() => None,
             Some(reason) if is_on_disk => Some((index, reason)),
             _ => None,
         };
-        let right_aborted = if damage.is_empty() {
+
+        // If the log was compacted after all, `aborts` began with a snapshot that may be outdated.
+        let has_unexpected_holes = scan.has_holes() && !self.is_compacted;
+        let right_aborted = if damage.is_empty() && !has_unexpected_holes {
             self.correct_aborted(&aborts, context).await?
         } else {
             None
@@ -182,6 +189,7 @@ impl Scrub {
             damage,
             right_index,
             right_aborted,
+            has_unexpected_holes,
         }))
     }
 
@@ -236,9 +244,7 @@ impl Scrub {
                 break;
             }
 
-            let size = u64::from(segment.size);
-            let mut scan =
-                Scan::new(segment.file.clone(), size, segment.base, None).over(segment.has_holes);
+            let mut scan = Scan::of(segment);
             loop {
                 if (context.is_stopped)() {
                     return Ok(None);
@@ -282,7 +288,7 @@ impl Scrub {
     fn scan_from(&self, position: u64, next: Offset, in_file: u64) -> Scan {
         let segment = &*self.segment;
         let scan = Scan::new(segment.file.clone(), in_file, next, None).over(segment.has_holes);
-        scan.from(position)
+        scan.witnessed_by(segment).from(position)
     }
 
     fn chain_from(&self, next: Offset) -> Chain {
@@ -307,6 +313,7 @@ impl Scrub {
             Step::Fault(fault) => return Ok(Found::Damage(fault.reason().to_owned())),
         };
 
+        chain.has_holes |= scan.has_holes();
         match chain.follow(&header) {
             Ok(()) => Ok(Found::Batch(header)),
             Err(reason) => Ok(Found::Damage(reason)),
@@ -343,7 +350,7 @@ impl Scrub {
 
         for candidate in candidates.take(CANDIDATES_MAX) {
             let scan = self.scan_from(candidate, expected, in_file);
-            if let Some(header) = scan.after_damage(&self.segment).await?
+            if let Some(header) = scan.after_damage(&self.segment, position).await?
                 && self.chain_from(header.base_offset).follow(&header).is_ok()
             {
                 return Ok(Some((header.base_offset, candidate as u32)));

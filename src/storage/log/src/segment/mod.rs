@@ -2,11 +2,13 @@
 //! The writer makes a new value for each append, which only costs a few reference counts.
 
 pub(crate) mod fault;
+pub(crate) mod headers;
 pub mod index;
 pub(crate) mod remove;
 pub(crate) mod rolled;
 pub(crate) mod scan;
 pub mod txn_index;
+pub(crate) mod witness;
 
 use std::sync::Arc;
 
@@ -15,7 +17,7 @@ use milena_types::{Offset, Timestamp};
 
 use crate::ReadError;
 use crate::retention::SegmentAge;
-use index::{IndexBuilder, IndexFiles, OffsetEntry, TimeEntry, hint};
+use index::{BLOCK, IndexBuilder, IndexFiles, OffsetEntry, TimeEntry, hint};
 use txn_index::{AbortedTxn, TxnIndex};
 
 /// A segment, up to a certain size.
@@ -36,8 +38,8 @@ pub(crate) struct Segment {
     /// Whether offsets may be missing between its batches or after the last one, because compaction
     /// removed them.
     pub has_holes: bool,
-    /// When this process last appended to the segment, or opened it. Used only if no record has a
-    /// timestamp.
+    /// When this process last appended to the segment, or opened it. If no record has a timestamp,
+    /// an opening takes the modification time of the file instead, as in Kafka.
     pub touched: Timestamp,
 }
 
@@ -68,7 +70,6 @@ impl Segment {
 
     /// The facts that retention needs.
     pub fn age(&self) -> SegmentAge {
-        // Kafka uses the modification time of the file instead, which `Disk` does not provide
         let newest = self
             .max_timestamp()
             .map_or(self.touched, |(newest, _)| newest);
@@ -76,6 +77,28 @@ impl Segment {
             end: self.end,
             size: u64::from(self.size),
             newest,
+        }
+    }
+
+    /// Sets `touched` for a segment that was just opened.
+    pub async fn restore_age(&mut self) -> io::Result<()> {
+        if self.size > 0
+            && self.max_timestamp().is_none()
+            && let Some(modified) = self.file.modified().await?
+        {
+            self.touched = self.touched.min(modified);
+        }
+        Ok(())
+    }
+
+    /// Keeps `touched` for the next opening, after a change of the file that added no record.
+    pub async fn save_age(&self) {
+        // Only the owner of a file may set its time.
+        if self.size > 0
+            && self.max_timestamp().is_none()
+            && let Err(error) = self.file.set_modified(self.touched).await
+        {
+            tracing::warn!(%error, "after a restart, retention will keep this segment longer");
         }
     }
 
@@ -134,6 +157,37 @@ impl Segment {
                 hint(files.offsets().last_where(holds).await)
             }
         }
+    }
+
+    /// Some consecutive entries of the offset index, beginning with the first one at or after
+    /// `position`.
+    pub async fn entries_from(&self, position: u64) -> io::Result<Vec<OffsetEntry>> {
+        let is_before = |entry: OffsetEntry| u64::from(entry.position) < position;
+        match &self.index {
+            SegmentIndex::Growing(index) => {
+                let entries = index.offsets();
+                let numbers = entries.partition_point(is_before)..entries.len();
+                Ok(numbers
+                    .take(BLOCK as usize)
+                    .map(|number| entries.get(number))
+                    .collect())
+            }
+            SegmentIndex::Files(files) => {
+                let entries = files.offsets().block_after(is_before).await;
+                Ok(hint(entries.map(Some))?.unwrap_or_default())
+            }
+        }
+    }
+
+    /// The largest timestamp of the batch that ends at `last_offset`, if the time index has it.
+    pub async fn indexed_timestamp(&self, last_offset: Offset) -> io::Result<Option<Timestamp>> {
+        let holds = |entry: TimeEntry| self.at(entry.relative_offset) <= last_offset;
+        let found = match &self.index {
+            SegmentIndex::Growing(index) => index.times().last_where(holds),
+            SegmentIndex::Files(files) => hint(files.times().last_where(holds).await)?,
+        };
+        let exact = found.filter(|entry| self.at(entry.relative_offset) == last_offset);
+        Ok(exact.map(|entry| entry.timestamp))
     }
 
     /// The offset where a scan for the first record with at least this timestamp can start. A hint.

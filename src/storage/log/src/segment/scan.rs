@@ -15,6 +15,7 @@ use milena_types::{LeaderEpoch, Offset};
 
 use super::Segment;
 use super::fault::Fault;
+use super::witness::{Objection, Witness};
 
 /// Bytes per read, unless a single batch is larger.
 pub(crate) const CHUNK: usize = 1 << 20;
@@ -33,6 +34,8 @@ pub(crate) struct Scan {
     /// Whether offsets may be missing, and whether any were missing so far.
     may_have_holes: bool,
     has_holes: bool,
+    /// `None` if the segment has no indexes yet.
+    witness: Option<Box<Witness>>,
 }
 
 /// What a scan found at its position.
@@ -73,6 +76,26 @@ impl Scan {
             epoch,
             may_have_holes: false,
             has_holes: false,
+            witness: None,
+        }
+    }
+
+    /// Scans all of `segment`.
+    pub fn of(segment: &Segment) -> Scan {
+        let scan = Scan::new(
+            segment.file.clone(),
+            segment.size.into(),
+            segment.base,
+            None,
+        );
+        scan.over(segment.has_holes).witnessed_by(segment)
+    }
+
+    /// Lets the indexes of `segment` judge the batches beside holes.
+    pub fn witnessed_by(self, segment: &Segment) -> Scan {
+        Scan {
+            witness: Some(Box::new(Witness::of(segment))),
+            ..self
         }
     }
 
@@ -110,9 +133,12 @@ impl Scan {
     }
 
     /// The header of the batch at this position of `segment`, if reading may go on with it after
-    /// damage at the scan's next offset. No checksum covers its base offset, and the batch before
-    /// cannot confirm it. So what follows must not contradict it.
-    pub async fn after_damage(mut self, segment: &Segment) -> io::Result<Option<BatchHeader>> {
+    /// damage at the position `damaged_at`, where the scan's next offset was due.
+    pub async fn after_damage(
+        mut self,
+        segment: &Segment,
+        damaged_at: u64,
+    ) -> io::Result<Option<BatchHeader>> {
         let Ok((_, batch)) = self.batch_here().await? else {
             return Ok(None);
         };
@@ -125,14 +151,10 @@ impl Scan {
             return Ok(None);
         }
 
-        self.pass(&header);
-        let following = if self.position < self.len {
-            self.intact_here().await?.map(|next| next.base_offset)
-        } else {
-            (self.position == u64::from(segment.size)).then_some(segment.end)
-        };
-        let fits = following.is_none_or(|next| next == end || (segment.has_holes && next > end));
-        Ok(fits.then_some(header))
+        let mut witness = Witness::of(segment);
+        let confirmed =
+            witness.confirms_after_damage(self.position, &header, (damaged_at, self.next));
+        Ok(Box::pin(confirmed).await?.then_some(header))
     }
 
     /// Whether there is a batch of an unknown format at this position.
@@ -180,6 +202,10 @@ impl Scan {
             Ok(header) => header,
             Err(error) => return Ok(Step::Fault(Fault::Torn(error.to_string()))),
         };
+
+        if let Some(objection) = self.objection(&header).await? {
+            return Ok(Step::Fault(Fault::Torn(objection.to_string())));
+        }
 
         let is_hole = header.base_offset > self.next && self.may_have_holes;
         if header.base_offset != self.next && !is_hole {
@@ -230,19 +256,46 @@ impl Scan {
         })
     }
 
+    /// What speaks against the offset of the intact batch at this position.
+    async fn objection(&mut self, header: &BatchHeader) -> io::Result<Option<Objection>> {
+        let Some(witness) = &mut self.witness else {
+            return Ok(None);
+        };
+
+        if !self.may_have_holes && header.base_offset > self.next {
+            self.may_have_holes = Box::pin(witness.proves_hole(self.position)).await?;
+        }
+        if !self.may_have_holes {
+            return Ok(None);
+        }
+        Box::pin(witness.objection(self.position, header, self.next)).await
+    }
+
     /// Skips a batch whose records are corrupted, in a log that was synced up to `synced_to`. The
     /// header must fit, and the following batch must be right after it, or, at the end of the file,
     /// the segment at `next_base`. Returns its header, or `None` without moving if this is not
-    /// certain.
+    /// certain. It also skips a batch that the index has at another offset, and returns the
+    /// corrected header.
     pub async fn step_over(
         &mut self,
         synced_to: Offset,
         next_base: Option<Offset>,
     ) -> io::Result<Option<(u64, BatchHeader)>> {
         // the first offset of a corrupted wrapper is unknown
-        let Ok((header, StoredBatch::V2(_))) = self.batch_here().await? else {
+        let Ok((mut header, StoredBatch::V2(batch))) = self.batch_here().await? else {
             return Ok(None);
         };
+
+        let position = self.position;
+        if batch.check_crc().is_ok()
+            && let Some(Objection::BelongsAt(base)) = self.objection(&header).await?
+        {
+            header.base_offset = base;
+            self.has_holes |= base > self.next;
+            self.next = header.next_offset();
+            self.pass(&header);
+            return Ok(Some((position, header)));
+        }
 
         let epoch = header.partition_leader_epoch;
         let fits = header.base_offset == self.next
@@ -253,7 +306,6 @@ impl Scan {
             return Ok(None);
         }
 
-        let position = self.position;
         let buffer = self.buffer.clone();
         self.pass(&header);
 

@@ -16,7 +16,7 @@ use crate::audit::LogStep;
 use crate::error::is_no_space;
 use crate::names::{SegmentFile, join, segment_file};
 use crate::producers::{EndedTxn, PendingProducers, ProducerBatch, Verdict};
-use crate::segment::index::{BatchShape, IndexFiles};
+use crate::segment::index::IndexFiles;
 use crate::segment::txn_index::{AbortedTxn, TxnIndex};
 use crate::segment::{Segment, SegmentIndex};
 use crate::{AppendError, Log, LogError};
@@ -30,8 +30,8 @@ pub struct Appended {
     pub last_offset: Offset,
     /// The records were already in the log, at these offsets; nothing was appended.
     pub duplicate: bool,
-    /// The LogAppendTime of the records (for a duplicate, of the original), or none with
-    /// CreateTime.
+    /// The LogAppendTime of the records, or none with CreateTime. As in Kafka, a duplicate always
+    /// has the largest timestamp of the original.
     pub log_append_time: Timestamp,
 }
 
@@ -80,7 +80,7 @@ impl Log {
                     base_offset: known.first_offset,
                     last_offset: known.last_offset,
                     duplicate: true,
-                    log_append_time: known.log_append_time,
+                    log_append_time: known.max_timestamp,
                 });
             }
 
@@ -111,6 +111,24 @@ impl Log {
         }
 
         self.write_batches(batches, pending, epoch, now).await
+    }
+
+    /// Rolls the active segment if `batch` would not belong there. Kafka does that before it checks
+    /// the producer, so also for a batch that it refuses.
+    pub async fn roll_for(&mut self, batch: &Batch, now: Timestamp) -> Result<(), AppendError> {
+        let incoming = Incoming {
+            bytes: batch.bytes.len() as u32,
+            last_offset: self.active.end.plus(batch.header.last_offset_delta.into()),
+            max_timestamp: batch.header.max_timestamp,
+        };
+        if self.fenced.is_none()
+            && incoming.bytes <= self.config.segment_bytes
+            && roll_before(&self.config, &self.active_shape(), &incoming, now).is_some()
+            && let Err(error) = Box::pin(self.roll(now)).await
+        {
+            return Err(self.append_failed("rolling a segment failed", &error));
+        }
+        Ok(())
     }
 
     fn check_append(&self, batches: &[Batch], epoch: LeaderEpoch) -> Result<(), AppendError> {
@@ -428,9 +446,9 @@ impl Log {
 
     /// Adds a written batch to the active segment and to the state derived from batch headers.
     fn add_written(&mut self, header: &BatchHeader) {
-        let shape = BatchShape::of(self.active.size, header);
-        self.active.growing_mut().batch(shape);
-        self.active.size += shape.len;
+        let position = self.active.size;
+        self.active.growing_mut().add(position, header);
+        self.active.size += header.total_len() as u32;
         self.active.has_holes |= header.base_offset > self.active.end;
         self.active.end = header.next_offset();
 
@@ -447,7 +465,7 @@ impl Log {
             size: self.active.size,
             first_timestamp: index.first_timestamp(),
             created: self.active_created,
-            jitter_ms: jitter_ms(&self.config, &self.dir, self.active.base),
+            jitter_ms: jitter_ms(&self.config, &self.dir, self.active_created),
             index_entries: index.offsets().len(),
             time_entries: index.times().len(),
         }

@@ -99,6 +99,8 @@ impl Log {
             self.jump_to(to, now).await?;
             checked = self.check_batches(bytes, to, true, now)?;
         }
+
+        self.loaded_at = self.loaded_at.max(now);
         self.write(checked.placed, checked.pending, now).await
     }
 

@@ -43,6 +43,7 @@ impl Log {
         reachable!("log: the syncs of an opening were made up for");
         let segment = self.active.file.clone();
         segment.set_len(u64::from(self.active.size)).await?;
+        self.active.save_age().await;
         if has_snapshot {
             self.take_snapshot().await?;
         }

@@ -14,7 +14,7 @@ use milena_types::{Offset, Timestamp};
 use super::{compacted_transactions, snapshots};
 use crate::Log;
 use crate::producers::{ProducerBatch, Producers};
-use crate::segment::index::{BatchShape, IndexBuilder};
+use crate::segment::index::IndexBuilder;
 use crate::segment::scan::{Scan, Step};
 use crate::segment::{Segment, SegmentIndex};
 
@@ -221,8 +221,7 @@ impl Replay<'_> {
                 }
             };
 
-            last.growing_mut()
-                .batch(BatchShape::of(position as u32, &header));
+            last.growing_mut().add(position as u32, &header);
             last.size = scan.position() as u32;
             last.end = scan.next_offset();
             last.has_holes |= header.base_offset > from;
@@ -248,7 +247,9 @@ impl Replay<'_> {
 
     fn scan(&self, segment: &Segment, position: u64, next: Offset) -> Scan {
         let scan = Scan::new(segment.file.clone(), u64::from(segment.size), next, None);
-        scan.over(self.log.config.compacted).from(position)
+        scan.over(self.log.config.compacted)
+            .witnessed_by(segment)
+            .from(position)
     }
 
     /// Reads the data at the position of `scan` in `segment`, and moves the scan after it.
@@ -336,7 +337,7 @@ impl Replay<'_> {
 
         for candidate in candidates.into_iter().take(CANDIDATES_MAX) {
             let scan = self.scan(segment, u64::from(candidate), from);
-            if let Some(header) = scan.after_damage(segment).await? {
+            if let Some(header) = scan.after_damage(segment, position).await? {
                 return Ok(Some((candidate, header.base_offset)));
             }
         }

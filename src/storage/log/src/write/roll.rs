@@ -48,10 +48,10 @@ pub enum Roll {
     OffsetRange,
 }
 
-/// How much earlier than `segment.ms` the segment at `base` of the log in `dir` is rolled: less
-/// than the smaller of `segment.jitter.ms` and `segment.ms`. Kafka draws a new value at each start.
-/// Here the value of a segment never changes, but it still differs between partitions.
-pub fn jitter_ms(config: &LogConfig, dir: &str, base: Offset) -> i64 {
+/// How much earlier than `segment.ms` a segment of the log in `dir` is rolled: less than the smaller
+/// of `segment.jitter.ms` and `segment.ms`. The time when this process `created` or opened the
+/// segment stands in for a random number, so each replica and each start has another value.
+pub fn jitter_ms(config: &LogConfig, dir: &str, created: Timestamp) -> i64 {
     let bound = config.segment_jitter_ms.min(config.segment_ms);
     if bound <= 0 {
         return 0;
@@ -61,7 +61,7 @@ pub fn jitter_ms(config: &LogConfig, dir: &str, base: Offset) -> i64 {
     const FNV_OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
     const FNV_PRIME: u64 = 0x0100_0000_01b3;
     let mut hash = FNV_OFFSET_BASIS;
-    for byte in dir.bytes().chain(base.get().to_be_bytes()) {
+    for byte in dir.bytes().chain(created.get().to_be_bytes()) {
         hash = (hash ^ u64::from(byte)).wrapping_mul(FNV_PRIME);
     }
 
@@ -212,13 +212,14 @@ mod tests {
             ..CONFIG
         };
         let drawn: Vec<i64> = (0..50)
-            .map(|n| jitter_ms(&config, &format!("orders-{n}"), Offset(7)))
+            .map(|n| jitter_ms(&config, &format!("orders-{n}"), Timestamp(7)))
             .collect();
         assert!(drawn.iter().all(|jitter| (0..300).contains(jitter)));
         assert!(
             drawn.iter().any(|jitter| *jitter < 100) && drawn.iter().any(|jitter| *jitter > 200)
         );
-        assert_eq!(jitter_ms(&CONFIG, "orders-0", Offset(7)), 0);
+        assert_eq!(jitter_ms(&CONFIG, "orders-0", Timestamp(7)), 0);
+        assert_ne!(jitter_ms(&config, "orders-0", Timestamp(8)), drawn[0]);
 
         let early = ActiveShape {
             jitter_ms: 10,

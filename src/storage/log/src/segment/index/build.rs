@@ -1,11 +1,17 @@
 //! Builds both indexes of a segment, batch by batch, by Kafka's rules. Appending and recovery use
 //! the same code, so a rebuilt index is identical to the original.
+//!
+//! Unlike in Kafka, the batches on both sides of a hole always get an entry (see `witness`).
 
-use milena_batch::BatchHeader;
+use milena_batch::{BatchHeader, MAGIC};
 use milena_probe::always;
 use milena_types::{Offset, Timestamp};
 
 use super::{Growing, OffsetEntry, TimeEntry, relative};
+
+/// Holes add no entries to an index of this length, so that it stays within the default of
+/// `segment.index.bytes`.
+const ENTRIES_FOR_HOLES_MAX: usize = 600_000;
 
 /// The facts about a batch that the indexes need.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -39,6 +45,8 @@ pub struct IndexBuilder {
     interval: u32,
     /// Bytes of batches since the last entry of the offset index.
     since_entry: u64,
+    /// The last batch, unless the index was resumed after it.
+    previous: Option<BatchShape>,
     offsets: Growing<OffsetEntry>,
     times: Growing<TimeEntry>,
     first_timestamp: Option<Timestamp>,
@@ -54,6 +62,7 @@ impl IndexBuilder {
             base,
             interval,
             since_entry: 0,
+            previous: None,
             offsets: Growing::default(),
             times: Growing::default(),
             first_timestamp: None,
@@ -99,7 +108,28 @@ impl IndexBuilder {
         index
     }
 
-    /// Adds the next batch of the segment.
+    /// Adds the next batch of the segment, which has this header at `position`.
+    pub(crate) fn add(&mut self, position: u32, header: &BatchHeader) {
+        let batch = BatchShape::of(position, header);
+        let expected = match self.previous {
+            Some(previous) => previous.last_offset.next(),
+            None if position == 0 => self.base,
+            None => header.base_offset,
+        };
+        let marks_hole = header.base_offset > expected
+            && header.magic == MAGIC
+            && self.offsets.len() < ENTRIES_FOR_HOLES_MAX;
+
+        if marks_hole && let Some(previous) = self.previous {
+            self.push_entries(previous);
+        }
+        self.batch(batch);
+        if marks_hole {
+            self.push_entries(batch);
+        }
+    }
+
+    /// Adds the next batch of the segment, without regard to holes.
     pub fn batch(&mut self, batch: BatchShape) {
         always!(batch.last_offset >= self.base);
         if self.first_timestamp.is_none() {
@@ -112,21 +142,30 @@ impl IndexBuilder {
         }
 
         if self.since_entry > u64::from(self.interval) {
-            let entry = OffsetEntry {
-                relative_offset: relative(self.base, batch.last_offset),
-                position: batch.position,
-            };
-            if let Some(last) = self.offsets.last() {
-                always!(last.relative_offset < entry.relative_offset);
-                always!(last.position < entry.position);
-            }
+            self.push_entries(batch);
+        } else {
+            self.since_entry += u64::from(batch.len);
+        }
+        self.previous = Some(batch);
+    }
 
-            self.offsets.push(entry);
-            self.push_time_entry();
-            self.since_entry = 0;
+    /// Gives the last batch its entries, unless it has them.
+    fn push_entries(&mut self, batch: BatchShape) {
+        let entry = OffsetEntry {
+            relative_offset: relative(self.base, batch.last_offset),
+            position: batch.position,
+        };
+        if let Some(last) = self.offsets.last() {
+            if last == entry {
+                return;
+            }
+            always!(last.relative_offset < entry.relative_offset);
+            always!(last.position < entry.position);
         }
 
-        self.since_entry += u64::from(batch.len);
+        self.offsets.push(entry);
+        self.push_time_entry();
+        self.since_entry = u64::from(batch.len);
     }
 
     /// Adds the largest timestamp to the time index, because the segment is complete.

@@ -1,7 +1,7 @@
 //! The index files of a rolled segment. A lookup searches them with a few reads; only the file
 //! handles are kept in memory. Entries of the offset index are hints that readers check against the
-//! batches, so a truncated or corrupted file costs time but never changes an answer. The time index
-//! is trusted for lookups, as in Kafka, but not for retention (`write::confirm_age`).
+//! batches, so a truncated or corrupted file never causes a wrong answer (see `witness`). The time
+//! index is trusted for lookups, as in Kafka, but not for retention (`write::confirm_age`).
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use super::{
 use crate::names::{SegmentFile, join, segment_file};
 
 /// The number of entries that one read of a search loads.
-const BLOCK: u32 = 512;
+pub(crate) const BLOCK: u32 = 512;
 
 /// Both index files of a segment.
 #[derive(Clone, Debug)]
@@ -108,13 +108,31 @@ impl<T: Entry> Entries<T> {
 
     /// All entries.
     pub async fn all(&self) -> io::Result<Vec<T>> {
-        let mut bytes = vec![0; self.len as usize * T::LEN];
-        self.file.read_exact_at(0, &mut bytes).await?;
+        self.read(0, self.len).await
+    }
+
+    async fn read(&self, first: u32, count: u32) -> io::Result<Vec<T>> {
+        let mut bytes = vec![0; count as usize * T::LEN];
+        self.file
+            .read_exact_at(u64::from(first) * T::LEN as u64, &mut bytes)
+            .await?;
         Ok(bytes.chunks_exact(T::LEN).map(T::decode).collect())
     }
 
     /// The last entry for which `holds` is true. It must be true for a prefix of the entries only.
     pub async fn last_where(&self, holds: impl Fn(T) -> bool) -> io::Result<Option<T>> {
+        let (_, last) = self.search(holds).await?;
+        Ok(last)
+    }
+
+    /// Up to a block of the entries that follow [`Entries::last_where`].
+    pub(crate) async fn block_after(&self, holds: impl Fn(T) -> bool) -> io::Result<Vec<T>> {
+        let (first, _) = self.search(holds).await?;
+        self.read(first, BLOCK.min(self.len - first)).await
+    }
+
+    /// The number of entries for which `holds` is true, and the last of them.
+    async fn search(&self, holds: impl Fn(T) -> bool) -> io::Result<(u32, Option<T>)> {
         let mut low = 0;
         let mut high = self.len;
         let mut found = None;
@@ -141,7 +159,7 @@ impl<T: Entry> Entries<T> {
             }
         }
 
-        Ok(found)
+        Ok((low, found))
     }
 }
 

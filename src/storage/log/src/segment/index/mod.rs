@@ -13,6 +13,7 @@ mod grow;
 use milena_types::{Offset, Timestamp};
 
 pub use build::{BatchShape, IndexBuilder};
+pub(crate) use files::BLOCK;
 pub use files::{Entries, Entry, IndexFiles, hint};
 pub use grow::Growing;
 
