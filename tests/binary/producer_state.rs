@@ -1,4 +1,4 @@
-//! The budget for producer state stops a careless client, and nobody else.
+//! The budget for producer state slows a careless client, and nobody else.
 
 use milena_batch::{BatchBuilder, Compression};
 use milena_host::Host;
@@ -15,7 +15,7 @@ use crate::support::session::Session;
 use crate::support::{ANY_PORT, Server, host};
 
 #[test]
-fn only_new_producers_of_the_careless_client_are_refused() {
+fn only_new_producers_of_the_careless_client_must_wait() {
     let host = host();
     let budget = ["--set", "milena.producer.state.max.entries=20"];
     let session = Session::with("producer-budget", &budget);
@@ -25,13 +25,11 @@ fn only_new_producers_of_the_careless_client_are_refused() {
     for id in 0..20 {
         assert_eq!(send(&format!("careless-{id}"), id, 0), Ok(id));
     }
-    assert_eq!(
-        send("careless-20", 20, 0),
-        Err(ErrorCode::PolicyViolation.code())
-    );
+    let refusal = (20..100).find_map(|id| send(&format!("careless-{id}"), id, 0).err());
+    assert_eq!(refusal, Some(ErrorCode::NotEnoughReplicas.code()));
     assert_eq!(send("careless-0", 0, 0), Ok(0), "a retry is recognised");
-    assert_eq!(send("careless-0", 0, 1), Ok(20));
-    assert_eq!(send("shop", 21, 0), Ok(21));
+    let offset = send("careless-0", 0, 1).unwrap();
+    assert_eq!(send("shop", 200, 0), Ok(offset + 1));
 
     let output = session.run(&["doctor", "--json"], b"");
     let checkup: Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -49,13 +47,20 @@ fn only_new_producers_of_the_careless_client_are_refused() {
     let server = Server::start(data.path(), ANY_PORT, &budget);
     let session = Session { server, data };
     let send = |client_id: &str, id, sequence| produce(&host, &session, client_id, id, sequence);
-    wait_for("the partition has a leader", || send("shop", 21, 1).ok());
+    wait_for("the partition has a leader", || send("shop", 200, 1).ok());
     let refusal = (100..119).find_map(|id| send(&format!("careless-{id}"), id, 0).err());
-    assert_eq!(refusal, Some(ErrorCode::PolicyViolation.code()));
+    assert_eq!(refusal, Some(ErrorCode::NotEnoughReplicas.code()));
 
     session.succeed(&["topic", "delete", "t"], b"");
     session.succeed(&["topic", "create", "t"], b"");
-    wait_for("the entries are freed", || send("careless-22", 22, 0).ok());
+    wait_for("the topic is back", || send("careless-22", 300, 0).ok());
+    let mut new_ids = 301..;
+    wait_for("the entries are freed", || {
+        let mut burst = new_ids.by_ref().take(5);
+        burst
+            .all(|id| send("careless-22", id, 0).is_ok())
+            .then_some(())
+    });
 }
 
 /// Writes a record to the topic `t`. Returns its offset, or the error code.

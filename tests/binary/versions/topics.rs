@@ -33,19 +33,14 @@ async fn ask(client: &RpcClient, names: &[&'static str]) -> Vec<(i16, usize)> {
 }
 
 #[test]
-fn only_requests_for_missing_topics_alone_wait_for_their_creation() {
+fn a_request_for_missing_topics_is_answered_before_they_are_created() {
     with_connection("versions-missing-topics", async |client| {
         const MISSING: (i16, usize) = (ErrorCode::UnknownTopicOrPartition as i16, 0);
 
-        assert_eq!(ask(&client, &["a", "b"]).await, [(0, 1), (0, 1)]);
-        assert_eq!(
-            ask(&client, &["a", "c"]).await,
-            [(0, 1), MISSING],
-            "answered at once"
-        );
+        assert_eq!(ask(&client, &["a", "x.y"]).await, [MISSING, MISSING]);
 
         let began = Instant::now();
-        while ask(&client, &["a", "c"]).await != [(0, 1), (0, 1)] {
+        while ask(&client, &["a", "x.y"]).await != [(0, 1), (0, 1)] {
             assert!(
                 began.elapsed() < PATIENCE,
                 "the missing topic is created later"
@@ -56,7 +51,6 @@ fn only_requests_for_missing_topics_alone_wait_for_their_creation() {
             ask(&client, &["a b"]).await,
             [(ErrorCode::InvalidTopicException.code(), 0)]
         );
-        assert_eq!(ask(&client, &["x.y"]).await, [(0, 1)]);
         assert_eq!(
             ask(&client, &["x_y"]).await,
             [MISSING],

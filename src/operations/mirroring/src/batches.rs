@@ -183,6 +183,9 @@ impl<'a> Reader<'a> {
             ));
         };
         self.unread.start = last.header.next_offset();
+
+        // Whether a consumer gets an empty batch depends on the server, and on what follows it.
+        self.fetched.retain(|batch| batch.header.records_count > 0);
         self.leader = Some((node, route));
         Ok(())
     }

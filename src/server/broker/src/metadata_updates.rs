@@ -236,6 +236,9 @@ impl MetadataUpdates {
         let before = self.metadata.snapshot().await;
         let config = running_config::after(server, &before, &new.image);
         if !Arc::ptr_eq(&config, &before.config) {
+            let producers = &self.opening.services.producer_memory;
+            producers.resize(config.producer_entries_max);
+
             // Topics inherit from the settings of the broker.
             new.note_all_topics();
         }

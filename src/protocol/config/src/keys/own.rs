@@ -286,8 +286,8 @@ pub(super) static KEYS: &[Key] = &[
     ),
     key("milena.producer.state.max.entries", Kind::Int, Text("2000000"), AtLeast(1)).supported(
 "The budget for the state of idempotent and transactional producers on a broker: one \
-         entry for each producer in each replica, of about 300 bytes. Above it, clients that have \
-         more than their share get no new entries."),
+         entry for each producer in each replica, of about 300 bytes. Above it, users that have \
+         more than their share get new entries slowly."),
 key("milena.registry.compatibility.level",
         Kind::Text,
         Text("BACKWARD"),

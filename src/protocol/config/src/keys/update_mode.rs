@@ -45,6 +45,7 @@ pub(super) const CLUSTER_WIDE: &[&str] = &[
     "milena.healing.bytes.per.second",
     "milena.healing.disk.percent",
     "milena.healing.mode",
+    "milena.producer.state.max.entries",
     "num.io.threads",
     "num.network.threads",
     "num.recovery.threads.per.data.dir",

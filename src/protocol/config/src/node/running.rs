@@ -22,6 +22,8 @@ pub struct RunningConfig {
     pub replica_fetchers: usize,
     /// `producer.id.expiration.ms`.
     pub producer_id_expiration_ms: i64,
+    /// `milena.producer.state.max.entries`.
+    pub producer_entries_max: usize,
     /// `transaction.partition.verification.enable`.
     pub verifies_transactions: bool,
     /// `errors.deadletterqueue.*`.
@@ -43,6 +45,7 @@ impl RunningConfig {
             connections: ConnectionsConfig::of(&settings),
             replica_fetchers: fetchers.max(1),
             producer_id_expiration_ms: long(&settings, "producer.id.expiration.ms"),
+            producer_entries_max: long(&settings, "milena.producer.state.max.entries") as usize,
             verifies_transactions: flag(&settings, "transaction.partition.verification.enable"),
             dead_letters: DeadLetterConfig::new(&settings),
             tiering: TieringLimits::new(&settings),

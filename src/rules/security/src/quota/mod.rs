@@ -11,7 +11,7 @@ mod tests;
 mod usage;
 
 pub use mutations::{MutationUsage, Overdraft};
-pub use producers::{ProducerBudget, ProducerOwner};
+pub use producers::{FirstBatch, ProducerBudget, ProducerOwner};
 pub use rate::Windows;
 pub use settings::{Client, ClientQuotas, Entity, Kind, Limit, Name};
 pub use usage::{ConnectionUsage, FetchVerdict, Usage};

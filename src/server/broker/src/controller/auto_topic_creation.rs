@@ -20,7 +20,7 @@ use milena_wire::messages::create_topics_request::{
 
 use crate::controller::client::ControllerClient;
 
-/// Metadata requests wait this long for a topic, counted from the start of its creation.
+/// FindCoordinator requests wait this long for a topic, counted from the start of its creation.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 /// The most topics that one metadata request creates. Clients ask again for the others.
 const TOPICS_MAX: usize = 100;

@@ -30,6 +30,9 @@ pub(crate) enum NoAnswer {
 /// A connection, and the registration of the broker process at its other end.
 type Slot = Arc<Mutex<Option<(BrokerEpoch, RpcClient)>>>;
 
+/// How the client id of these connections begins.
+pub(crate) const CLIENT_ID_PREFIX: &str = "broker-";
+
 /// One connection to each broker, which is opened when it is needed.
 pub(crate) struct BrokerConnections {
     runtime: Runtime,
@@ -134,7 +137,10 @@ impl BrokerConnections {
             connect_timeout: server.replication.socket_timeout,
             request_timeout: server.request_timeout,
             security: self.config.inter_broker.clone(),
-            ..RpcConfig::new(&format!("broker-{}-{}", server.node_id, self.purpose))
+            ..RpcConfig::new(&format!(
+                "{CLIENT_ID_PREFIX}{}-{}",
+                server.node_id, self.purpose
+            ))
         };
         let client =
             RpcClient::connect_with(&self.runtime, &endpoint.host, endpoint.port, &config).await?;

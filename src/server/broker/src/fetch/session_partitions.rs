@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use milena_probe::always;
 use milena_runtime::Runtime;
-use milena_types::{LeaderEpoch, Offset, TopicId};
+use milena_types::{LeaderEpoch, Offset, TopicId, TopicName};
 use milena_wire::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use milena_wire::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 use milena_wire::{Records, Str};
@@ -57,6 +57,8 @@ struct LastAnswer {
 pub(crate) struct Entry {
     pub topic: Arc<NamedTopic>,
     pub params: PartitionFetch,
+    /// The name of the topic, once a read has found it.
+    pub known_name: Option<TopicName>,
     /// `None` if it was not answered yet, or with an error.
     last_answer: Option<LastAnswer>,
     /// Its place in responses: the partition that was answered with records last comes last.
@@ -151,6 +153,13 @@ impl SessionPartitions {
         &self.entries[&number]
     }
 
+    /// Notes the name that the topic of a partition has.
+    pub(crate) fn note_name(&mut self, number: u64, name: &TopicName) {
+        self.entry_mut(number)
+            .known_name
+            .get_or_insert_with(|| name.clone());
+    }
+
     /// Makes a partition due at its next change. Call it before each read: a change between the
     /// read and a later call would be missed.
     pub(crate) fn watch(&mut self, runtime: &Runtime, number: u64, kind: Kind, waiters: &Waiters) {
@@ -241,6 +250,7 @@ impl SessionPartitions {
         let entry = Entry {
             topic: topic.clone(),
             params,
+            known_name: None,
             last_answer: None,
             position: number,
             counted: self.requests,

@@ -133,6 +133,14 @@ impl FetchSessions {
             .inspect_err(|_| sometimes!("a fetch named an unknown session"))?;
 
         update(&mut partitions, request, session_use);
+
+        // As in Kafka, a request that empties its session is answered as if it had none.
+        if partitions.len() == 0 && matches!(session_use, SessionUse::Continue { .. }) {
+            self.close(session_use, std::mem::take(&mut partitions), false, owner)
+                .await;
+            update(&mut partitions, request, SessionUse::None);
+            return Ok((partitions, SessionUse::None));
+        }
         Ok((partitions, session_use))
     }
 

@@ -20,10 +20,14 @@ use milena_wire::messages::list_offsets_response::{
 
 use super::undecodable;
 use crate::broker::Broker;
+use crate::coordinators::broker_connections::CLIENT_ID_PREFIX;
 use crate::coordinators::end_offsets::DEBUGGING_REPLICA;
 use crate::partition::Partition;
 use crate::partition::read::Readable;
 use crate::tier::reads::has_remote_part;
+
+/// The replica id of an ordinary client.
+const CONSUMER_REPLICA: i32 = -1;
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -49,7 +53,8 @@ const SEARCHES_AT_ONCE: usize = 8;
 /// What a request says for all its partitions.
 #[derive(Clone, Copy)]
 struct Asker {
-    isolation: Isolation,
+    /// `None` for a follower or a debugging tool, which also see records that are not committed.
+    isolation: Option<Isolation>,
     /// Whether a follower answers too, with its own offsets.
     accepts_followers: bool,
 }
@@ -82,15 +87,19 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Err(error) => return undecodable(&error),
     };
 
-    // Brokers ask each other for the lag of groups. They need no permission for each topic, since
-    // they may fetch all records anyway.
-    let is_broker =
-        body.replica_id == DEBUGGING_REPLICA && access.allows_cluster(Operation::ClusterAction);
+    // Brokers ask each other for the lag of groups, which ends at the high watermark. They need no
+    // permission for each topic, since they may fetch all records anyway.
+    let is_broker = body.replica_id == DEBUGGING_REPLICA
+        && request
+            .client_id
+            .as_deref()
+            .is_some_and(|id| id.starts_with(CLIENT_ID_PREFIX))
+        && access.allows_cluster(Operation::ClusterAction);
     let open = Access::OPEN;
     let access = if is_broker { &open } else { access };
 
     let asker = super::isolation(body.isolation_level).map(|isolation| Asker {
-        isolation,
+        isolation: (body.replica_id == CONSUMER_REPLICA || is_broker).then_some(isolation),
         accepts_followers: body.replica_id == DEBUGGING_REPLICA,
     });
     let snapshot = broker.snapshot().await;
@@ -116,16 +125,11 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 continue;
             }
 
-            let is_follower = body.replica_id >= 0;
             let found = match allowed.and_then(|topic| snapshot.partition_of(topic, index)) {
                 Err(code @ ErrorCode::TopicAuthorizationFailed) => Err(code),
                 _ if is_twice => Err(ErrorCode::InvalidRequest),
                 _ if !is_supported(partition.timestamp, request.version) => {
                     Err(ErrorCode::UnsupportedVersion)
-                }
-                Ok((hosted, _)) if is_follower && partition.timestamp == LATEST => {
-                    let current = LeaderEpoch(partition.current_leader_epoch);
-                    log_end(&hosted, current).await.map(Lookup::Found)
                 }
                 Ok((hosted, settings)) => {
                     let is_tiered = settings.tiering.is_enabled;
@@ -259,16 +263,6 @@ fn is_supported(timestamp: i64, version: i16) -> bool {
     }
 }
 
-/// The answer for a follower: the end of the log, including records that are not committed.
-async fn log_end(partition: &Partition, current: LeaderEpoch) -> Result<Found, ErrorCode> {
-    let readable = partition.readable(current).await?;
-    Ok(Found {
-        timestamp: Timestamp::NONE,
-        offset: readable.view.log_end_offset.offset(),
-        leader_epoch: readable.leader_epoch,
-    })
-}
-
 async fn find(
     broker: &Broker,
     partition: &Arc<Partition>,
@@ -285,14 +279,17 @@ async fn find(
     };
     let view = &readable.view;
     let log_start = view.log_start_offset.offset();
-    let below = readable.limit(asker.isolation);
+    let below = match asker.isolation {
+        Some(isolation) => readable.limit(isolation),
+        None => view.log_end_offset.offset(),
+    };
 
     let found = match query.timestamp {
         LATEST => {
             let latest = latest(partition, asker).await?.offset();
             let offset = match asker.isolation {
-                Isolation::ReadUncommitted => latest,
-                Isolation::ReadCommitted => below,
+                Some(Isolation::ReadUncommitted) => latest,
+                Some(Isolation::ReadCommitted) | None => below,
             };
             Found {
                 timestamp: Timestamp::NONE,
@@ -315,6 +312,7 @@ async fn find(
 /// The high watermark that `asker` may be told.
 async fn latest(partition: &Partition, asker: Asker) -> Result<HighWatermark, ErrorCode> {
     match partition.latest().await {
+        Err(_) if asker.isolation.is_none() => Ok(partition.committed_here().await?.high_watermark),
         Err(ErrorCode::NotLeaderOrFollower) if asker.accepts_followers => {
             let readable = partition
                 .readable_at_any_replica(LeaderEpoch::UNKNOWN)
@@ -370,6 +368,10 @@ async fn search(
         latest(partition, asker).await?;
     }
 
+    // As in Kafka, nothing is found if the newest record is behind the start of an open transaction.
+    let newest_below = below.max(readable.high_watermark.offset());
+    let is_visible = move |(_, offset, _): &FoundRecord| *offset < below;
+
     let view = &readable.view;
     if has_remote_part(view) {
         // By the end of the search the leader may know more than it did for `below`.
@@ -381,10 +383,10 @@ async fn search(
         return Ok(Lookup::Remote(Box::pin(async move {
             let log = remote.open(&partition, &view).await?;
             let record = match time {
-                MAX_TIMESTAMP => log.max_timestamp(below).await?,
+                MAX_TIMESTAMP => log.max_timestamp(newest_below).await?,
                 _ => log.offset_for_timestamp(Timestamp(time), below).await?,
             };
-            match record {
+            match record.filter(is_visible) {
                 Some(record) => Ok(Found::from(record)),
                 None => latest.map(|_| NOTHING),
             }
@@ -393,13 +395,13 @@ async fn search(
 
     let off_lane = &broker.off_lane;
     let record = match time {
-        MAX_TIMESTAMP => view.max_timestamp(off_lane, below).await,
+        MAX_TIMESTAMP => view.max_timestamp(off_lane, newest_below).await,
         _ => {
             view.offset_for_timestamp(off_lane, Timestamp(time), below)
                 .await
         }
     };
-    let Some(record) = record.map_err(|error| error.code())? else {
+    let Some(record) = record.map_err(|error| error.code())?.filter(is_visible) else {
         // This fails until a new leader knows what is committed: an earlier leader may have shown
         // such a record above the current high watermark.
         latest(partition, asker).await?;

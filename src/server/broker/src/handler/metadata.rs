@@ -1,6 +1,5 @@
 //! Metadata: brokers, topics and leaders. Requested topics that do not exist are created if that is
-//! allowed. A request for such topics only waits for a while until they can be used, so that the
-//! client does not need to ask again. No other request waits for a creation.
+//! allowed. As in Kafka, the answer does not wait for that, and the client asks again.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -72,16 +71,13 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     }
 
     let creates = body.allow_auto_topic_creation && broker.config.server.auto_create_topics;
+    let snapshot = broker.snapshot().await;
     if creates {
-        let missing = missing_topics(&broker.snapshot().await.image, access, &body);
+        let missing = missing_topics(&snapshot.image, access, &body);
         let requester = (!missing.is_empty()).then(|| requester(&request));
         broker.auto_topic_creation.begin(requester, &missing).await;
-        if requests_only_missing(&body, &missing) {
-            broker.auto_topic_creation.until_ended(&missing).await;
-        }
     }
 
-    let snapshot = broker.snapshot().await;
     let listener = &request.connection.listener;
     let operations = cluster_operations(access, body.include_cluster_authorized_operations);
     let mut response = cluster(broker, &snapshot.image, listener, operations);
@@ -188,18 +184,6 @@ fn missing_topics(image: &Image, access: &Access, body: &MetadataRequest) -> BTr
         }
     }
     missing
-}
-
-/// Whether all requested topics are `missing`.
-fn requests_only_missing(body: &MetadataRequest, missing: &BTreeSet<TopicName>) -> bool {
-    let is_missing = |topic: &MetadataRequestTopic| {
-        topic.topic_id.is_zero()
-            && topic
-                .name
-                .as_deref()
-                .is_some_and(|name| missing.contains(name))
-    };
-    !missing.is_empty() && body.topics.iter().flatten().all(is_missing)
 }
 
 /// The field with the client's operations on the cluster: none, unless it may describe the cluster.

@@ -49,7 +49,7 @@ pub(crate) enum Origin {
 pub struct Appended {
     /// The offset of the first record. For a duplicate, that of the original's first record.
     pub base_offset: Offset,
-    /// The time that the log gave the records; none if they keep their own.
+    /// See [`milena_log::Appended::log_append_time`].
     pub log_append_time: Timestamp,
     /// The first offset in the log.
     pub log_start: LogStartOffset,
@@ -157,11 +157,16 @@ impl Partition {
                 verification,
                 request,
             } => {
+                if let Err(error) = log.roll_for(&batches[0], now).await {
+                    self.release_reserve_for(Some(&error)).await;
+                    return Err(self.refusal(error));
+                }
+
                 self.check_transactions(log, &batches, verification.as_ref(), leader_epoch)?;
                 let memory = &self.services.producer_memory;
                 let new_owner = match &request {
                     Some(request) => {
-                        memory.admit(log, &batches, request, self.runtime.clock.now())?
+                        memory.admit(self.id, log, &batches, request, self.runtime.clock.now())?
                     }
                     None => None,
                 };

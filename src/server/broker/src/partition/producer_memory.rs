@@ -9,8 +9,8 @@ use milena_log::Log;
 use milena_metrics::{Metric, Report};
 use milena_rpc::Request;
 use milena_runtime::{Runtime, Shared};
-use milena_security::quota::{ProducerBudget, ProducerOwner};
-use milena_types::{ErrorCode, Instant};
+use milena_security::quota::{FirstBatch, ProducerBudget, ProducerOwner};
+use milena_types::{ErrorCode, Instant, TopicIdPartition};
 
 use crate::partition::refused::Refused;
 
@@ -23,8 +23,9 @@ const REFUSED: Metric = Metric::counter(
     "Batches of new producers that were refused because of milena.producer.state.max.entries.",
 );
 
-const TOO_MANY: &str = "This client has created too many producers, and the broker has reached \
-                        milena.producer.state.max.entries. Use one producer for many records.";
+const TOO_MANY: &str = "This user has created too many producers, and the broker has reached \
+                        milena.producer.state.max.entries, so new ones must wait. Use one producer \
+                        for many records.";
 
 /// The producer state of a broker.
 pub(crate) struct ProducerMemory {
@@ -46,15 +47,24 @@ impl ProducerMemory {
     /// charge after the append.
     pub(crate) fn admit(
         &self,
+        partition: TopicIdPartition,
         log: &Log,
         batches: &[Batch],
         request: &Request,
         now: Instant,
     ) -> Result<Option<ProducerOwner>, Refused> {
-        let mut producers = batches.iter().map(|batch| batch.header.producer_id);
-        if !producers.any(|id| id.is_idempotent() && log.producers().get(id).is_none()) {
+        let is_new = |batch: &&Batch| {
+            let id = batch.header.producer_id;
+            id.is_idempotent() && log.producers().get(id).is_none()
+        };
+        let Some(Batch { header, .. }) = batches.iter().find(is_new) else {
             return Ok(None);
-        }
+        };
+        let batch = FirstBatch {
+            entry: (header.producer_id, partition),
+            epoch: header.producer_epoch,
+            sequence: header.base_sequence,
+        };
 
         let connection = &request.connection;
         let client_id = request.client_id.as_deref().unwrap_or_default();
@@ -66,16 +76,21 @@ impl ProducerMemory {
         let expiration_ms = log.config().producer_id_expiration_ms.unsigned_abs();
         let is_admitted = self.budget.with_now(|budget| {
             budget.expire(now, Duration::from_millis(expiration_ms));
-            budget.admits(&owner, self.held.load(Ordering::Relaxed))
+            budget.admit(&owner, batch, self.held.load(Ordering::Relaxed), now)
         });
         if is_admitted {
             return Ok(Some(owner));
         }
 
-        // Clients do not retry this error. A retry could be overtaken by the producer's next batch,
-        // since a producer without state may start with any sequence.
+        // Every client retries this error, and knows that nothing was appended. Kafka uses it in
+        // the same way while it cannot verify a transaction.
         self.refused.fetch_add(1, Ordering::Relaxed);
-        Err(Refused::because(ErrorCode::PolicyViolation, TOO_MANY))
+        Err(Refused::because(ErrorCode::NotEnoughReplicas, TOO_MANY))
+    }
+
+    /// Changes the size of the budget.
+    pub(crate) fn resize(&self, entries_max: usize) {
+        self.budget.with_now(|budget| budget.resize(entries_max));
     }
 
     /// Counts a new entry of `owner`.

@@ -170,7 +170,7 @@ impl Partition {
             .judge_marker(new)
             .map_err(|error| self.refusal(error))?;
 
-        if verdict == MarkerVerdict::Written && new.raises_epoch {
+        if verdict == MarkerVerdict::Written {
             return Ok(OffsetsMarker::Written(AckWait {
                 acks: Acks::All,
                 leader_epoch,
@@ -232,11 +232,6 @@ impl Partition {
 
         if verdict == MarkerVerdict::Written {
             sometimes!("a marker was sent again");
-            if !new.raises_epoch {
-                // the marker may belong to a later transaction without batches here
-                self.verifications.with(|all| all.end_by_marker(new)).await;
-            }
-
             return Ok(AckWait {
                 acks: Acks::All,
                 leader_epoch,

@@ -113,29 +113,23 @@ impl Account {
 
     /// Charges a fetch whose response has `bytes`, and mutes the connection for the time in the
     /// verdict.
-    ///
-    /// Kafka also withholds the records from a client that is above its `request_percentage`. The
-    /// time for them is spent by then, and a client whose every fetch exceeds the quota would never
-    /// get any.
     pub(crate) fn charge_fetch(&self, bytes: usize) -> FetchVerdict {
         let for_time = self.charge_time();
-        let now = self.quotas.runtime.clock.now();
+        if !for_time.is_zero() {
+            return FetchVerdict::Withhold(for_time);
+        }
         let Some(limit) = self.limit(Kind::Fetch) else {
-            return FetchVerdict::Send(for_time);
+            return FetchVerdict::Send(Duration::ZERO);
         };
 
+        let now = self.quotas.runtime.clock.now();
         let verdict = self
             .quotas
             .usage
             .with_now(|usage| usage.fetch(&limit, bytes, now));
-        match verdict {
-            FetchVerdict::Send(for_bytes) => {
-                FetchVerdict::Send(self.mute(Kind::Fetch, for_bytes).max(for_time))
-            }
-            FetchVerdict::Withhold(for_bytes) => {
-                FetchVerdict::Withhold(self.mute(Kind::Fetch, for_bytes).max(for_time))
-            }
-        }
+        let (FetchVerdict::Send(time) | FetchVerdict::Withhold(time)) = verdict;
+        self.mute(Kind::Fetch, time);
+        verdict
     }
 
     /// Charges the `bytes` of records in a share fetch, and mutes the connection for the time that it

@@ -13,8 +13,8 @@ use milena_types::{ErrorCode, Isolation, NodeId, Offset};
 use milena_wire::messages::fetch_response::{AbortedTransaction, PartitionData};
 use milena_wire::{Records, Str};
 
+use super::hidden::{Hidden, Visible};
 use super::remote::{RemoteFetch, RemoteRecords};
-use super::resets::{self, Visible};
 use super::results::{FetchResults, PartitionRead, ReadLimit, blank, diverging_epoch};
 use crate::fetch::session_partitions::PartitionFetch;
 use crate::partition::Partition;
@@ -23,6 +23,10 @@ use crate::tier::reads::RemoteRead;
 
 /// The first version with the rack of a consumer, which can then read from followers (KIP-392).
 const RACKS_SINCE: i16 = 11;
+
+/// After so many reads in a row have found only empty batches, the consumer gets the next ones. That
+/// bounds the work for one fetch.
+const SKIPPING_READS_MAX: usize = 256;
 
 /// A consumer that fetches.
 pub(super) struct Consumer {
@@ -106,7 +110,17 @@ impl Consumer {
         let remote_offsets = view.log_start_offset.offset()..view.local_start();
         let diverging = find_divergence(view, params)?;
         let mut from = params.from;
+        let mut hidden = Hidden {
+            resets: self.hides_resets,
+            empty_below: readable.limit(self.isolation),
+        };
+        let mut reads = 0;
         let read = loop {
+            reads += 1;
+            if reads > SKIPPING_READS_MAX {
+                hidden.empty_below = Offset::ZERO;
+            }
+
             let read = if diverging.is_some() {
                 ReadRecords::default()
             } else if remote_offsets.contains(&from) {
@@ -123,11 +137,11 @@ impl Consumer {
                             ..ReadRecords::default()
                         }
                     }
-                    remote => self.add_remote(remote, results)?,
+                    remote => self.add_remote(remote, hidden, results)?,
                 }
             } else {
                 let params = PartitionFetch { from, ..*params };
-                self.read_local(partition, &readable, &params, limit, results)
+                self.read_local(partition, &readable, &params, limit, hidden, results)
                     .await?
             };
 
@@ -178,6 +192,7 @@ impl Consumer {
     fn add_remote(
         &self,
         read: Result<Option<RemoteRecords>, ErrorCode>,
+        hidden: Hidden,
         results: &mut FetchResults,
     ) -> Result<ReadRecords, ErrorCode> {
         if read.is_err() {
@@ -185,11 +200,7 @@ impl Consumer {
         }
 
         let remote = read?.unwrap_or_default();
-        let visible = if self.hides_resets {
-            resets::hide(remote.pieces.concat().into())
-        } else {
-            Visible::Records(remote.pieces)
-        };
+        let visible = hidden.remove_from(remote.pieces);
         results.has_more |= matches!(&visible, Visible::Records(pieces) if !pieces.is_empty());
 
         let aborted = remote.aborted.iter().map(aborted_transaction);
@@ -203,6 +214,7 @@ impl Consumer {
         readable: &Readable,
         params: &PartitionFetch,
         limit: ReadLimit,
+        hidden: Hidden,
         results: &mut FetchResults,
     ) -> Result<ReadRecords, ErrorCode> {
         let view = &readable.view;
@@ -227,7 +239,10 @@ impl Consumer {
             error.code()
         };
 
-        let slice = if from < below && (bytes > 0 || limit.at_least_one_batch) {
+        // Kafka lists aborted transactions also if there is no room for records.
+        let needs_read =
+            bytes > 0 || limit.at_least_one_batch || self.isolation == Isolation::ReadCommitted;
+        let slice = if from < below && needs_read {
             let read = view.read(from, bytes, below, limit.at_least_one_batch);
             Some(read.await.map_err(failed)?)
         } else {
@@ -237,19 +252,26 @@ impl Consumer {
         let aborted = match (self.isolation, &slice) {
             (Isolation::ReadUncommitted, _) => None,
             (Isolation::ReadCommitted, None) => Some(Vec::new()),
+            (Isolation::ReadCommitted, Some(slice)) if slice.is_empty() && bytes > 0 => {
+                Some(Vec::new())
+            }
             (Isolation::ReadCommitted, Some(slice)) => {
                 Some(aborted_transactions(partition, readable, from, slice).await?)
             }
         };
 
         results.has_more |= slice.as_ref().is_some_and(|slice| slice.more);
-        if self.hides_resets
-            && let Some(slice) = &slice
+        if let Some(slice) = &slice
+            && (hidden.resets || slice.has_empty_batches)
         {
             let stored = Box::pin(slice.bytes())
                 .await
                 .map_err(|error| failed(ReadError::Io(error)))?;
-            return Ok(ReadRecords::of(resets::hide(stored), aborted, results));
+            return Ok(ReadRecords::of(
+                hidden.remove_from(vec![stored]),
+                aborted,
+                results,
+            ));
         }
 
         Ok(ReadRecords {
@@ -293,7 +315,7 @@ async fn aborted_transactions(
 ) -> Result<Vec<AbortedTransaction>, ErrorCode> {
     let aborted = readable
         .view
-        .aborted_transactions(from, slice.next_offset)
+        .aborted_around(from, slice)
         .await
         .map_err(|error| {
             // consumers notice a damaged batch themselves, but not a damaged index

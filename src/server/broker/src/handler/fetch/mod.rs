@@ -2,8 +2,8 @@
 
 mod consumer;
 mod follower;
+mod hidden;
 mod remote;
-mod resets;
 mod results;
 
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use milena_rpc::{Call, Reply, Request, Response, Ticket};
 use milena_runtime::select;
 use milena_security::acl::{Access, Operation};
 use milena_security::quota::FetchVerdict;
-use milena_types::ErrorCode;
+use milena_types::{ErrorCode, TopicName};
 use milena_wire::TOPIC_IDS_SINCE;
 use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::fetch_response::FetchResponse;
@@ -116,7 +116,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         None => Client::Consumer(Consumer {
             isolation,
             rack: body.rack_id.detached(),
-            hides_resets: resets::are_hidden(broker, request.version),
+            hides_resets: hidden::hides_resets(broker, request.version),
             version: request.version,
         }),
     };
@@ -312,16 +312,15 @@ async fn read_due(broker: &Broker, fetch: &mut Fetch, remote: &mut RemoteFetch) 
     let is_follower = matches!(fetch.client, Client::Follower(_));
     let is_broker = is_follower && access.check_cluster(Operation::ClusterAction).is_ok();
 
+    // A broker needs no permission for each topic.
+    let open = Access::OPEN;
+    let topic_access = if is_broker { &open } else { &access };
     let version = fetch.version;
     let look_up = |topic: &NamedTopic| {
-        if is_broker {
-            // A broker needs no permission for each topic.
-            topic_of(&snapshot, &Access::OPEN, topic, version)
-        } else if is_follower {
-            Err(ErrorCode::TopicAuthorizationFailed)
-        } else {
-            topic_of(&snapshot, &access, topic, version)
+        if is_follower && !is_broker {
+            return Err(ErrorCode::TopicAuthorizationFailed);
         }
+        topic_of(&snapshot, topic_access, topic, version)
     };
 
     let due = fetch.partitions.begin_read(Review {
@@ -348,7 +347,17 @@ async fn read_due(broker: &Broker, fetch: &mut Fetch, remote: &mut RemoteFetch) 
         };
         previous = Some((entry.topic.clone(), topic));
 
-        let found = topic.and_then(|topic| snapshot.partition_of(topic, entry.params.partition));
+        let index = entry.params.partition;
+        let found = match (topic, &entry.known_name) {
+            (Ok(topic), _) => {
+                fetch.partitions.note_name(number, &topic.name);
+                snapshot.partition_of(topic, index)
+            }
+            (Err(ErrorCode::UnknownTopicId), Some(name)) => {
+                Err(deleted_topic_error(&snapshot, topic_access, name, index))
+            }
+            (Err(code), _) => Err(code),
+        };
         if let Ok((partition, _)) = &found {
             let session = &mut fetch.partitions;
             session.watch(
@@ -398,6 +407,19 @@ fn topic_of<'a>(
     } else {
         snapshot.allowed_topic_named(access, Operation::Read, &topic.name)
     }
+}
+
+/// The error for the id of a topic that was deleted during a session. As in Kafka, it depends on what
+/// has become of the topic's `name`.
+fn deleted_topic_error(
+    snapshot: &Snapshot,
+    access: &Access,
+    name: &TopicName,
+    index: i32,
+) -> ErrorCode {
+    let successor = snapshot.allowed_topic_named(access, Operation::Read, name.as_str());
+    let found = successor.and_then(|topic| snapshot.partition_of(topic, index));
+    found.err().unwrap_or(ErrorCode::InconsistentTopicId)
 }
 
 async fn read_partition(

@@ -104,7 +104,8 @@ impl FetchResults {
         records
     }
 
-    /// Adds records that are sent from a file. Returns their placeholder in the response.
+    /// Adds records that are sent from a file. Returns their placeholder in the response. As in
+    /// Kafka, the beginning of the next batch fills the size limit.
     pub(super) fn add_file(&mut self, slice: Option<FileSlice>) -> Records {
         let Some(slice) = slice.filter(|slice| slice.len > 0) else {
             return Records::default();
@@ -112,14 +113,17 @@ impl FetchResults {
 
         let id =
             u32::try_from(self.files.len()).expect("a request names fewer than 2^32 partitions");
-        let len = u32::try_from(slice.len).expect("a fetch is bounded by fetch.max.bytes");
-        self.bytes += slice.len;
+        let len = slice.len + slice.partial_len;
+        self.bytes += len;
         self.files.push(FileRange {
             file: slice.file,
             offset: slice.position,
-            len: slice.len,
+            len,
         });
-        Records::hole(id, len)
+        Records::hole(
+            id,
+            u32::try_from(len).expect("a fetch is bounded by fetch.max.bytes"),
+        )
     }
 }
 

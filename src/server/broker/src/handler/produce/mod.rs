@@ -16,7 +16,7 @@ use bytes::Bytes;
 use milena_batch::{Batch, check_form};
 use milena_metadata::Topic;
 use milena_probe::{always, sometimes};
-use milena_replica::{AckWait, Acks, UnknownAcks};
+use milena_replica::{AckWait, Acknowledgement, Acks, UnknownAcks};
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::{Access, Operation};
 use milena_tiering::METADATA_TOPIC;
@@ -43,6 +43,10 @@ use transactions::{check_transactional_id, verify};
 /// The most topics and partitions in one request, which is more than any broker leads. Each takes
 /// at least 4 bytes in the request and 200 in the response.
 const PARTITIONS_MAX: usize = 100_000;
+
+/// How long a request waits for the disk of this broker, whatever its timeout. No client waits longer
+/// by default.
+const OWN_SYNC_WAIT_MAX: Duration = Duration::from_secs(300);
 
 /// The first version that allows zstd (KIP-110).
 const ZSTD_SINCE: i16 = 7;
@@ -82,7 +86,7 @@ pub async fn handle(
         return Reply::Close { reason }.ready();
     }
 
-    let deadline = broker.runtime.clock.now().after(timeout_of(&produce));
+    let timeout = timeout_of(&produce);
     let acks = Acks::try_from(produce.acks);
     let (mut response, pending) = match check_transactional_id(access, &mut produce) {
         Ok(()) => append_all(broker, access, produce, &request).await,
@@ -92,11 +96,12 @@ pub async fn handle(
         return unacknowledged(&response).ready();
     }
 
+    let appended_at = broker.runtime.clock.now();
     let broker = broker.clone();
     let ticket = request.ticket();
     let connection = request.connection.clone();
     Box::pin(async move {
-        await_acknowledgements(pending, deadline, &mut response).await;
+        await_acknowledgements(&broker, pending, appended_at, timeout, &mut response).await;
         if leader_hints::are_needed(&response) {
             let snapshot = broker.snapshot().await;
             leader_hints::of_produce(
@@ -303,20 +308,47 @@ fn unacknowledged(response: &ProduceResponse) -> Reply {
 
 /// Waits for one partition at a time, beginning with the last one. Syncs usually end in the order
 /// of the appends, so that the others are acknowledged by then, and the request wakes up only once.
+///
+/// The `timeout` is for other replicas. Kafka needs none with acks=1 or a single replica, so clients
+/// may send 0. If it passes while this broker still syncs, it begins again after that sync.
 async fn await_acknowledgements(
+    broker: &Broker,
     mut pending: Vec<Pending>,
-    deadline: Instant,
+    appended_at: Instant,
+    timeout: Duration,
     response: &mut ProduceResponse,
 ) {
-    while let Some(last) = pending.pop() {
-        let code = match last.partition.until_acknowledged(last.wait, deadline).await {
+    let mut deadline = appended_at.after(timeout);
+    while let Some(Pending {
+        place,
+        partition,
+        wait,
+    }) = pending.pop()
+    {
+        let mut result = partition.until_acknowledged(wait, deadline).await;
+
+        if result.is_err() && broker.runtime.clock.now() >= deadline {
+            let own_sync = AckWait {
+                acks: Acks::Leader,
+                ..wait
+            };
+            let latest = appended_at.after(OWN_SYNC_WAIT_MAX);
+            if partition.acknowledgement(own_sync).await == Acknowledgement::Wait
+                && partition.until_acknowledged(own_sync, latest).await.is_ok()
+            {
+                deadline = broker.runtime.clock.now().after(timeout);
+            }
+            result = partition.until_acknowledged(wait, deadline).await;
+        }
+
+        let code = match result {
             Ok(code) => code,
             Err(Expired) => {
                 sometimes!("a produce timed out before its acknowledgement");
                 ErrorCode::RequestTimedOut
             }
         };
-        set_error(response, last.place, code);
+        set_error(response, place, code);
     }
 }
 
