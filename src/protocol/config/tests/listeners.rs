@@ -141,6 +141,18 @@ fn a_controller_at_a_wildcard_address_advertises_its_voters_host_or_the_machines
 }
 
 #[test]
+fn an_advertised_address_of_a_controller_overrides_its_voters_host() {
+    let config = load(
+        "node.id=1\nprocess.roles=controller\nlisteners=CONTROLLER://0.0.0.0:9093\n\
+         controller.quorum.voters=1@inner:9093\nadvertised.listeners=CONTROLLER://outer:9093",
+    );
+    assert_eq!(
+        shown(&config.advertised_controllers),
+        ["CONTROLLER://outer:9093"]
+    );
+}
+
+#[test]
 fn two_listeners_share_a_port_only_with_an_ipv4_and_an_ipv6_address() {
     load("listeners=PLAINTEXT://127.0.0.1:9092,CLIENT://[::1]:9092");
     load("listeners=PLAINTEXT://:0,CLIENT://:0");

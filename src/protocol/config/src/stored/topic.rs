@@ -184,6 +184,18 @@ mod tests {
     }
 
     #[test]
+    fn a_default_of_compaction_applies_once_a_topic_is_not_tiered() {
+        let cluster = [("log.cleanup.policy", "compact")];
+        let is_compacted = |is_tiered| {
+            let topic = stored(&cluster, &[("remote.storage.enable", is_tiered)]);
+            topic.config.cleanup_policy.compact
+        };
+
+        assert!(!is_compacted("true"));
+        assert!(is_compacted("false"));
+    }
+
+    #[test]
     fn unknown_keys_are_ignored() {
         let known = [
             ("cleanup.policy", "compact"),

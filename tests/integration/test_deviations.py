@@ -1,0 +1,43 @@
+"""Each intended difference from Apache Kafka says who pays for it, and names a test that exists."""
+
+import re
+
+from harness.programs import ROOT
+
+KEYS = ["what", "kafka", "why", "pays", "test"]
+
+
+def read_entries() -> list[dict[str, str]]:
+    """Python 3.10 has no parser for TOML, so the file keeps to one plain string on each line."""
+    entries: list[dict[str, str]] = []
+    for line in (ROOT / "docs/reference/deviations.toml").read_text("utf-8").splitlines():
+        if line == "[[deviation]]":
+            entries.append({})
+        elif line and not line.startswith("#"):
+            pair = re.fullmatch(r'(\w+) = "([^"\\]+)"', line)
+            assert pair, f"this is not a key with a plain string: {line}"
+            assert pair[1] not in entries[-1], f"this key is repeated: {line}"
+            entries[-1][pair[1]] = pair[2]
+
+    assert entries
+    return entries
+
+
+def exists(test: str) -> bool:
+    path, _, name = test.partition("::")
+    file = ROOT / path
+    if not file.is_file():
+        return False
+
+    # Some proofs in Python are scripts, whose checks are functions of any name.
+    definition = r"#\[test\]\s+(?:#\[.*\]\s+)*fn (\w+)\(" if file.suffix == ".rs" else r"(?m)^def (\w+)\("
+    return name in re.findall(definition, file.read_text("utf-8"))
+
+
+def test_each_entry_has_all_five_keys() -> None:
+    assert [entry["what"] for entry in read_entries() if list(entry) != KEYS] == []
+
+
+def test_each_named_test_exists() -> None:
+    named = [entry["test"] for entry in read_entries() if "test" in entry]
+    assert [test for test in named if not exists(test)] == []
