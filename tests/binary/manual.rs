@@ -72,6 +72,7 @@ fn run_pages(pages: &[PathBuf]) {
     thread::scope(|scope| {
         for page in pages {
             let text = fs::read_to_string(page).expect("the page can be read");
+            let text = text.replace("cargo milena ", "milena ");
             let ports = Ports::free();
             let examples = examples_in(&ports.put_into(&text));
             example_count += examples.len();

@@ -6,6 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from harness import programs
 from harness.programs import ROOT
 
@@ -35,16 +36,17 @@ def test_the_chapters_quote_their_scenarios() -> None:
     assert quoted > 0
 
 
-def test_the_plan_to_practise_on_fails_as_shown(tmp_path: Path) -> None:
-    section = (ROOT / "docs/simulate/simulator.md").read_text("utf-8").partition("## Make a seed fail")[2]
-    plan, failure, *_ = re.findall(r"```text\n(.*?)```", section, re.DOTALL)
-    (tmp_path / "lost.plan").write_text(plan, "utf-8")
+@pytest.mark.parametrize(("verb", "exit_code"), [("run", 0), ("replay", 1)])
+def test_the_simulator_prints_what_the_readme_shows(verb: str, exit_code: int) -> None:
+    readme = (ROOT / "README.md").read_text("utf-8")
+    [(arguments, shown)] = re.findall(rf"\$ cargo sim ({verb} .*?)
+(.*?)```", readme, re.DOTALL)
 
-    command = [os.environ["MILENA_SIM"], "replay", "lost.plan"]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    command = [os.environ["MILENA_SIM"], *arguments.split()]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
 
-    assert done.returncode == 1, done.stdout + done.stderr
-    assert re.search(re.escape(failure).replace("…", ".*"), done.stdout)
+    assert done.returncode == exit_code, done.stdout + done.stderr
+    assert re.search(re.escape(shown).replace("…", ".*"), done.stdout + done.stderr)
 
 
 def test_the_site_builds_without_dead_links(tmp_path: Path) -> None:
