@@ -87,7 +87,8 @@ impl SharePartition {
         }
 
         if self.has_room() {
-            Offset(self.ranges.end().get().saturating_add(missing))
+            // After a reload, `from` may lie beyond the end.
+            Offset(self.ranges.end().max(from).get().saturating_add(missing))
         } else {
             available_end
         }

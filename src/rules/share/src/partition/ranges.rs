@@ -36,6 +36,11 @@ impl State {
         matches!(self, State::Acknowledged | State::Archived)
     }
 
+    /// Whether the record is never delivered again.
+    fn has_ended(&self) -> bool {
+        self.is_finished() || matches!(self, State::Archiving(_))
+    }
+
     pub(super) fn is_held_by(&self, holder: &str) -> bool {
         matches!(self, State::Acquired { member, .. } if **member == *holder)
     }
@@ -89,12 +94,14 @@ pub(super) struct Ranges {
     /// The first record that may still be delivered. Those before it are finished, or wait for their
     /// dead letters.
     delivery_start: Offset,
-    /// The number of entries before `delivery_start`.
+    /// The number of entries that begin before `delivery_start`.
     ended_entries: i64,
     /// By first offset.
     entries: BTreeMap<Offset, Entry>,
     /// The first offsets of the available entries. Each fetch asks for the lowest.
     available: BTreeSet<Offset>,
+    /// The first offsets of the entries whose last change is not stored. Each write asks for them.
+    unstored: BTreeSet<Offset>,
     acquired_count: u64,
     finished_count: u64,
 }
@@ -108,6 +115,7 @@ impl Ranges {
             ended_entries: 0,
             entries: BTreeMap::new(),
             available: BTreeSet::new(),
+            unstored: BTreeSet::new(),
             acquired_count: 0,
             finished_count: 0,
         }
@@ -184,6 +192,21 @@ impl Ranges {
             .collect()
     }
 
+    /// Copies of the ranges whose last change is not stored, if `is_wanted` picks them.
+    pub(super) fn find_unstored(
+        &self,
+        is_wanted: impl Fn(&Status) -> bool,
+    ) -> Vec<(Range<Offset>, Status)> {
+        let mut found = Vec::new();
+        for first in &self.unstored {
+            let entry = &self.entries[first];
+            if is_wanted(&entry.status) {
+                found.push((*first..entry.end, entry.status.clone()));
+            }
+        }
+        found
+    }
+
     /// Moves the end up to `end`, if it is lower. The new offsets get `state`.
     pub(super) fn extend_to(&mut self, end: Offset, state: State) {
         if end > self.end {
@@ -197,6 +220,10 @@ impl Ranges {
     pub(super) fn set(&mut self, offsets: Range<Offset>, status: Status) {
         always!(self.start <= offsets.start && offsets.start < offsets.end);
         always!(offsets.end <= self.end);
+        always!(
+            offsets.start >= self.delivery_start || status.state.has_ended(),
+            "a record whose deliveries have ended is not offered again"
+        );
 
         self.split_at(offsets.start);
         self.split_at(offsets.end);
@@ -218,15 +245,14 @@ impl Ranges {
             self.start = self.remove(self.start).end;
         }
 
-        self.delivery_start = self.start;
-        self.ended_entries = 0;
-        for entry in self.entries.values() {
-            let state = &entry.status.state;
-            if !state.is_finished() && !matches!(state, State::Archiving(_)) {
-                break;
-            }
+        self.delivery_start = self.delivery_start.max(self.start);
+        while let Some((&first, entry)) = self.entries.range(..=self.delivery_start).next_back()
+            && entry.end > self.delivery_start
+            && entry.status.state.has_ended()
+        {
+            // An entry that was merged with the one before it is counted already.
+            self.ended_entries += i64::from(first == self.delivery_start);
             self.delivery_start = entry.end;
-            self.ended_entries += 1;
         }
     }
 
@@ -244,10 +270,18 @@ impl Ranges {
         };
         entry.end = offset;
 
-        if upper.status.state == State::Available {
-            self.available.insert(offset);
+        self.insert(offset, upper);
+    }
+
+    fn insert(&mut self, first: Offset, entry: Entry) {
+        if entry.status.state == State::Available {
+            self.available.insert(first);
         }
-        self.entries.insert(offset, upper);
+        if entry.status.storage != Storage::Stored {
+            self.unstored.insert(first);
+        }
+        self.ended_entries += i64::from(first < self.delivery_start);
+        self.entries.insert(first, entry);
     }
 
     /// Fills the hole `offsets`, and joins it with neighbours that have the same status.
@@ -266,17 +300,18 @@ impl Ranges {
         }
 
         match status.state {
-            State::Available => _ = self.available.insert(merged.start),
             State::Acquired { .. } => self.acquired_count += count(&merged),
             State::Acknowledged | State::Archived => self.finished_count += count(&merged),
-            State::Blocked | State::Released { .. } | State::Archiving(_) => {}
+            State::Available | State::Blocked | State::Released { .. } | State::Archiving(_) => {}
         }
         let end = merged.end;
-        self.entries.insert(merged.start, Entry { end, status });
+        self.insert(merged.start, Entry { end, status });
     }
 
     fn remove(&mut self, first: Offset) -> Entry {
         let entry = self.entries.remove(&first).expect("ranges have no holes");
+        self.unstored.remove(&first);
+        self.ended_entries -= i64::from(first < self.delivery_start);
 
         let removed = count(&(first..entry.end));
         match entry.status.state {
@@ -291,6 +326,7 @@ impl Ranges {
     /// Whether the ranges have no hole, no overlap and no equal neighbours, and match the indexes.
     pub(super) fn is_consistent(&self) -> bool {
         let mut rebuilt = Ranges::new(self.start);
+        rebuilt.delivery_start = self.delivery_start;
         for (&first, entry) in &self.entries {
             if first != rebuilt.end || entry.end <= first {
                 return false;
@@ -302,6 +338,8 @@ impl Ranges {
         rebuilt.end == self.end
             && rebuilt.len() == self.len()
             && rebuilt.available == self.available
+            && rebuilt.unstored == self.unstored
+            && rebuilt.ended_entries == self.ended_entries
             && rebuilt.acquired_count == self.acquired_count
             && rebuilt.finished_count == self.finished_count
     }

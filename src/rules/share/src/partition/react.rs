@@ -50,7 +50,8 @@ impl SharePartition {
     /// Ends the locks and back-offs that are over, and finds the next one.
     pub(super) fn expire(&mut self, now: Instant, actions: &mut Vec<Action>) {
         // A release that is not stored yet waits for its write, not for the timer.
-        let timed = self.ranges.find(|status| match status.state {
+        let open = self.ranges.delivery_start()..self.ranges.end();
+        let timed = self.ranges.find_within(open, |status| match status.state {
             State::Acquired { .. } => true,
             State::Released { .. } => status.storage == Storage::Stored,
             _ => false,

@@ -169,7 +169,7 @@ impl SharePartition {
 
         // What is still marked as being written belongs to a write that failed.
         let mut batches = Vec::new();
-        for (offsets, status) in self.ranges.find(|status| status.storage != Storage::Stored) {
+        for (offsets, status) in self.ranges.find_unstored(|_| true) {
             push_batch(&mut batches, &offsets, &status);
             let storage = Storage::Writing;
             self.ranges.set(offsets, Status { storage, ..status });
@@ -192,7 +192,7 @@ impl SharePartition {
 
         let written = self
             .ranges
-            .find(|status| status.storage == Storage::Writing);
+            .find_unstored(|status| status.storage == Storage::Writing);
         for (offsets, mut status) in written {
             status.storage = Storage::Stored;
             match status.state {
