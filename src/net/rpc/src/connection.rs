@@ -291,7 +291,21 @@ impl Running<'_> {
         );
 
         let must_wait = self.call.is_some() || self.barrier.is_some() || self.muted.is_some();
-        self.accepts_requests && !must_wait && has_room && client_reads
+        self.accepts_requests && !must_wait && has_room && client_reads && !self.waits_for_produce()
+    }
+
+    /// Only a Produce starts while an earlier one is unanswered, so that both share a sync. Any other
+    /// request must see those records, as in Kafka.
+    fn waits_for_produce(&self) -> bool {
+        // A frame must not keep its memory while it waits.
+        if !self.sends_replies || self.claim.is_some() || self.cutter.holds_memory() {
+            return false;
+        }
+
+        let next = self.cutter.next_api_key();
+        let mut unanswered = self.started.iter().flatten();
+        next.is_some_and(|key| key != ApiKey::Produce as i16)
+            && unanswered.any(|(key, _)| *key == ApiKey::Produce)
     }
 
     /// Starts the next request if its frame is complete, or claims memory for it. Returns whether
@@ -390,6 +404,7 @@ impl Running<'_> {
         let mut progress = false;
         loop {
             let in_flight = self.outbox.in_flight();
+            let unanswered = self.started.len();
             let count = |reply: &Reply| {
                 if let Some((key, start)) = self.started.pop_front().flatten() {
                     let latency = self.runtime.clock.now().since(start);
@@ -403,7 +418,7 @@ impl Running<'_> {
                 progress = true;
             }
 
-            progress |= self.outbox.in_flight() < in_flight;
+            progress |= self.outbox.in_flight() < in_flight || self.started.len() < unanswered;
             if self.outbox.is_sent() {
                 return progress;
             }

@@ -155,6 +155,12 @@ impl FrameCutter {
         Ok(Cut::Frame(Claimed::wrap(frame, self.permit.take())))
     }
 
+    /// The API key of the next request, if that much of it has arrived.
+    pub(crate) fn next_api_key(&self) -> Option<i16> {
+        let mut field = self.buffer.get(PREFIX..PREFIX + 2)?;
+        Some(field.get_i16())
+    }
+
     /// Provides the memory for [`Cut::Claim`]. It is released with the last slice of the frame.
     pub fn grant(&mut self, permit: MemoryPermit) {
         always!(

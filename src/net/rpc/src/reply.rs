@@ -45,8 +45,8 @@ impl Call {
         }
     }
 
-    /// The connection's next request starts at once. Its reply is still sent after this one. This
-    /// is for Produce.
+    /// The connection's next request starts at once. Its reply is still sent after this one. After
+    /// a Produce, only another Produce starts at once.
     pub fn pipelined(reply: ReplyFuture) -> Call {
         Call {
             answer: Answer::Waiting(reply),

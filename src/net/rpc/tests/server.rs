@@ -27,6 +27,9 @@ use milena_wire::messages::produce_response::ProduceResponse;
 use milena_wire::{ApiKey, Piece, Records, Str, frame};
 use milena_world::{Side, SteppedWorld};
 
+/// A Produce with these `acks` is sequenced when the test says so, and then answered at once.
+const GATED: i16 = 2;
+
 /// A scripted service. Produce is sequenced at once and answered when the test says so. Metadata is
 /// sequenced when the test says so. ListOffsets is a barrier that is answered when the test says
 /// so. Fetch answers with a file range, and ApiVersions is answered at once.
@@ -66,6 +69,12 @@ impl Script {
         gate.send(()).expect("the request is awaited");
     }
 
+    async fn until_sequenced(&self, correlation_id: i32) {
+        let (sender, receiver) = oneshot::channel();
+        self.gates.lock().unwrap().insert(correlation_id, sender);
+        receiver.await.expect("the test sequences");
+    }
+
     async fn produce(&self, request: Request) -> Call {
         let ticket = request.ticket();
         let Ok(produce) = request.decode::<ProduceRequest>() else {
@@ -78,6 +87,10 @@ impl Script {
             self.kept.lock().unwrap().push(request.body.clone());
         }
 
+        if produce.acks == GATED {
+            self.until_sequenced(ticket.correlation_id).await;
+            return Reply::of(ticket, &ProduceResponse::default()).into();
+        }
         if produce.acks == 0 {
             return Call::ready(Reply::Nothing);
         }
@@ -128,9 +141,7 @@ impl Service for Script {
             let reply = match request.key {
                 ApiKey::Produce => self.produce(request).await,
                 ApiKey::Metadata => {
-                    let (sender, receiver) = oneshot::channel();
-                    self.gates.lock().unwrap().insert(id, sender);
-                    receiver.await.expect("the test sequences");
+                    self.until_sequenced(id).await;
                     Reply::of(&request, &MetadataResponse::default()).into()
                 }
                 ApiKey::Fetch => {
@@ -333,22 +344,18 @@ fn produce_is_pipelined_and_replies_keep_the_order_of_requests() {
 }
 
 #[test]
-fn the_next_request_waits_for_the_reply_of_other_apis() {
+fn other_apis_wait_for_a_produce_and_hold_back_the_next_one() {
     let test = Test::new(Limits::default());
     let (_open, side) = test.connect();
     test.push(
         &side,
         &[produce(1, -1, 10), metadata(2), produce(3, -1, 10)].concat(),
     );
+    assert_eq!(test.called(), [1]);
+    test.script.answer(1);
     assert_eq!(test.called(), [1, 2]);
     test.script.sequence(2);
     assert_eq!(test.called(), [1, 2, 3]);
-    assert_eq!(
-        test.replies(&side),
-        [0; 0],
-        "the reply to produce 1 comes first"
-    );
-    test.script.answer(1);
     assert_eq!(test.replies(&side), [1, 2]);
 }
 
@@ -522,7 +529,7 @@ fn a_client_that_does_not_read_is_paused_and_later_gets_all_replies() {
 fn a_disconnect_does_not_cancel_the_running_request() {
     let test = Test::new(Limits::default());
     let (open, side) = test.connect();
-    test.push(&side, &[produce(1, -1, 10), metadata(2)].concat());
+    test.push(&side, &[produce(1, -1, 10), produce(2, GATED, 10)].concat());
     drop(open);
     side.reset();
     test.script.answer(1);
@@ -754,7 +761,7 @@ fn stop_finishes_running_requests_and_starts_no_new_ones() {
     let (_b, idle) = test.connect();
     test.push(
         &side,
-        &[produce(1, -1, 10), metadata(2), api_versions(3)].concat(),
+        &[produce(1, -1, 10), produce(2, GATED, 10), produce(3, 0, 10)].concat(),
     );
 
     let Test {
@@ -805,15 +812,9 @@ fn a_barrier_holds_back_the_next_request_until_its_reply_is_ready() {
         &side,
         &[produce(1, -1, 10), list_offsets(2), api_versions(3)].concat(),
     );
+    test.script.answer(1);
     assert_eq!(test.called(), [1, 2]);
     test.script.answer(2);
-    assert_eq!(
-        test.called(),
-        [1, 2, 3],
-        "its reply is ready, although an earlier one is not"
-    );
-    assert_eq!(test.replies(&side), [0; 0]);
-    test.script.answer(1);
     assert_eq!(test.replies(&side), [1, 2, 3]);
 }
 
@@ -822,10 +823,7 @@ fn a_disconnect_while_a_reply_is_pending_frees_the_connection_at_once() {
     for resets in [false, true] {
         let test = Test::new(Limits::default());
         let (open, side) = test.connect();
-        test.push(
-            &side,
-            &[produce(1, -1, 10), list_offsets(2), vec![0, 0]].concat(),
-        );
+        test.push(&side, &[list_offsets(2), vec![0, 0]].concat());
         if resets {
             side.reset();
         }
@@ -838,6 +836,18 @@ fn a_disconnect_while_a_reply_is_pending_frees_the_connection_at_once() {
             "the reply future was dropped"
         );
     }
+}
+
+#[test]
+fn a_request_that_waits_for_a_produce_is_run_after_a_disconnect() {
+    let test = Test::new(Limits::default());
+    let (open, side) = test.connect();
+    test.push(&side, &[produce(1, -1, 10), api_versions(2)].concat());
+    assert_eq!(test.called(), [1]);
+
+    drop(open);
+    assert_eq!(test.called(), [1, 2]);
+    assert_eq!(test.server.connections(), 0);
 }
 
 #[test]
@@ -941,7 +951,7 @@ fn no_reply_follows_one_that_closes_the_connection() {
     undecodable[last] = 9;
     test.push(
         &side,
-        &[produce(1, -1, 10), undecodable, metadata(3)].concat(),
+        &[produce(1, -1, 10), undecodable, produce(3, GATED, 10)].concat(),
     );
     assert_eq!(test.called(), [1, 2, 3]);
     test.script.answer(1);
