@@ -17,6 +17,7 @@ from twin.schema import Message
 PLAIN_FILES = [".gitkeep", ".DS_Store", "starts.txt"]
 ENV_PROVIDER = "config.providers=env\nconfig.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider"
 MIB = 1 << 20
+INVALID_REPLICATION_FACTOR = 38
 
 
 @pytest.fixture
@@ -66,6 +67,17 @@ def test_a_node_starts_beside_plain_files_and_with_a_harmless_misspelling(node: 
     assert node.kafkas or "did you mean `num.network.threads`?" in node.log()
 
 
+def test_doubtful_settings_cost_only_the_topics_that_need_them(node: Servers) -> None:
+    configure(node, "default.replication.factor=0\nbroker.heartbeat.interval.ms=9000\nbroker.session.timeout.ms=9000")
+    started(node)
+
+    with closing(Link(node.ports[1])) as link:
+        for factor, expected in [(1, set[int]()), (-1, {INVALID_REPLICATION_FACTOR})]:
+            topic = {"Name": f"with{factor}", "NumPartitions": 1, "ReplicationFactor": factor}
+            assert errors(link.exchange(request("CreateTopics", Topics=[topic], timeoutMs=30_000))) == expected
+    assert node.kafkas or "should be larger than broker.heartbeat.interval.ms" in node.log()
+
+
 def test_a_provider_that_no_value_needs_gets_a_warning(node: Servers) -> None:
     if node.kafkas:
         pytest.skip("Kafka needs the provider's jar")
@@ -85,8 +97,6 @@ def test_a_provider_that_no_value_needs_gets_a_warning(node: Servers) -> None:
         ("ssl.client.auth=required", "no listener uses TLS"),
         ("listener.name.plaintext.ssl.client.auth=required", "would have no effect"),
         (f"{ENV_PROVIDER}\ndelegation.token.secret.key=${{env:NO_SUCH_SECRET}}", "NO_SUCH_SECRET is not set"),
-        ("default.replication.factor=0", "between 1 and 32767"),
-        ("broker.heartbeat.interval.ms=2000\nbroker.session.timeout.ms=2000", "larger than broker.heartbeat.interval.ms"),
     ],
 )
 def test_a_setting_that_would_fail_later_on_kafka_is_named_at_the_start(node: Servers, lines: str, reason: str) -> None:

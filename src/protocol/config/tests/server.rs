@@ -211,6 +211,17 @@ fn a_misspelt_key_that_guards_nothing_gets_a_warning() {
 }
 
 #[test]
+fn a_doubtful_value_with_which_kafka_starts_gets_a_warning() {
+    for (text, part) in [
+        ("broker.session.timeout.ms=400", "should be larger than"),
+        ("default.replication.factor=-1", "between 1 and 32767"),
+    ] {
+        let (_, warnings) = load(text);
+        assert!(warnings.concat().contains(part), "{text}: {warnings:?}");
+    }
+}
+
+#[test]
 fn misspelt_critical_keys_are_refused_with_line_and_suggestion() {
     for (wrong, meant) in [
         ("controller.quorum.voter", "controller.quorum.voters"),
@@ -715,11 +726,6 @@ fn contradictory_settings_are_refused() {
             "a controller in a cluster needs a listener",
         ),
         ("log.dirs=", "Configuration 'log.dirs' must not be empty"),
-        (
-            "broker.session.timeout.ms=400",
-            "larger than broker.heartbeat.interval.ms",
-        ),
-        ("default.replication.factor=0", "between 1 and 32767"),
         (
             "queued.max.request.bytes=1000",
             "larger or equal to socket.request.max.bytes",

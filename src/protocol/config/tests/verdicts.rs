@@ -46,16 +46,12 @@ const INTENDED: &[(&str, &str)] = &[
         "a broker without TLS and SASL would serve everybody",
     ),
     (
-        "default.replication.factor=",
-        "Kafka starts, but refuses topics without a replication factor",
-    ),
-    (
         "broker.heartbeat.interval.ms=",
-        "Kafka starts, but sends heartbeats without a pause or too late",
+        "Kafka starts, but sends heartbeats without a pause",
     ),
     (
         "broker.session.timeout.ms=",
-        "Kafka starts with a warning, but fences every broker between two heartbeats",
+        "Kafka starts with a warning, but fences every broker at once",
     ),
     (
         "initial.broker.registration.timeout.ms=",

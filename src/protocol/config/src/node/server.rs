@@ -275,7 +275,11 @@ impl ServerConfig {
                 == Some(RACK_SELECTOR),
             max_partitions_described: size(&settings, "max.request.partition.size.limit"),
             num_partitions: int(&settings, "num.partitions"),
-            default_replication_factor: replication_factor(&settings)?,
+            default_replication_factor: replication_factor(
+                &settings,
+                roles.controller,
+                &mut warnings,
+            ),
             auto_create_topics: flag(&settings, "auto.create.topics.enable"),
             socket_request_max_bytes,
             queued_max_request_bytes: request_budget(&settings, socket_request_max_bytes),
@@ -317,7 +321,7 @@ impl ServerConfig {
             topic_defaults: TopicConfig::of_node(&settings)?,
             settings,
         };
-        config.check()?;
+        config.check(&mut warnings);
         Ok((config, warnings))
     }
 
@@ -339,19 +343,19 @@ impl ServerConfig {
         self.controller_listener_names.contains(&listener.name)
     }
 
-    fn check(&self) -> Result<(), ConfigError> {
+    fn check(&self, warnings: &mut Vec<String>) {
         always!(!self.log_dirs.is_empty());
         always!(self.roles.broker == (self.broker_listeners().count() > 0));
         always!(self.roles.broker || self.controller_listeners().count() > 0);
 
+        // Only the active controller's timeout counts, and that may be another node's.
         if self.broker_session_timeout <= self.broker_heartbeat_interval {
-            return Err(self.settings.refuse(
-                "broker.session.timeout.ms",
-                "Value must be larger than broker.heartbeat.interval.ms, or brokers would always \
-                 be fenced",
-            ));
+            warnings.push(
+                "broker.session.timeout.ms should be larger than broker.heartbeat.interval.ms, or \
+                 brokers are fenced between their heartbeats"
+                    .to_owned(),
+            );
         }
-        Ok(())
     }
 }
 
@@ -382,11 +386,21 @@ fn check_early_start(settings: &Settings, network: &Network) -> Result<(), Confi
     Ok(())
 }
 
-fn replication_factor(settings: &Settings) -> Result<i16, ConfigError> {
+/// An invalid factor becomes one that no cluster reaches. So as in Kafka, only the topics that need
+/// the default are refused.
+fn replication_factor(settings: &Settings, is_controller: bool, warnings: &mut Vec<String>) -> i16 {
     const KEY: &str = "default.replication.factor";
     match i16::try_from(int(settings, KEY)) {
-        Ok(factor) if factor >= 1 => Ok(factor),
-        _ => Err(settings.refuse(KEY, "Value must be between 1 and 32767")),
+        Ok(factor) if factor >= 1 => factor,
+        // A broker passes this on, and so gets the controller's default.
+        Ok(-1) if !is_controller => -1,
+        _ => {
+            warnings.push(format!(
+                "{}: `{KEY}` is not between 1 and 32767, so topics that need it are refused",
+                settings.origin(KEY)
+            ));
+            i16::MAX
+        }
     }
 }
 
