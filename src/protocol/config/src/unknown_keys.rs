@@ -18,9 +18,12 @@ const CRITICAL: &[&str] = &[
     "metadata.log.dir",
     "node.id",
     "process.roles",
-    // Records would be deleted, or have fewer copies.
+    // Records would be deleted, or have fewer independent copies.
+    "broker.rack",
     "default.replication.factor",
     "delete.topic.enable",
+    "log.cleaner.delete.retention.ms",
+    "log.cleaner.min.compaction.lag.ms",
     "log.cleanup.policy",
     "log.retention.hours",
     "log.retention.minutes",

@@ -227,6 +227,10 @@ fn misspelt_critical_keys_are_refused_with_line_and_suggestion() {
         ("controller.quorum.voter", "controller.quorum.voters"),
         ("log.retention.hour", "log.retention.hours"),
         ("min.insync.replica", "min.insync.replicas"),
+        (
+            "log.cleaner.delete.retension.ms",
+            "log.cleaner.delete.retention.ms",
+        ),
         ("LOG_DIRS", "log.dirs"),
     ] {
         assert_eq!(
