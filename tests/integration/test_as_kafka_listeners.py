@@ -23,6 +23,7 @@ from twin.schema import Message, definition, versions
 SECURITY = "org.apache.kafka.common.security"
 LISTENERS = {"PLAINTEXT": "PLAINTEXT", "SMALL": "PLAINTEXT", "USERS": "SASL_PLAINTEXT", "EXPIRED": "SSL", "STAGED": "SSL", "MUTUAL": "SSL"}
 PASSWORD = "grün"
+DEFAULT_CONFIG = 5
 TOPIC_RESOURCE = 2
 BROKER_RESOURCE = 4
 INVALID_REQUEST = 42
@@ -60,6 +61,7 @@ def node(server: str, keys: Path) -> Iterator[Servers]:
     key_set = (keys / "keys.json").as_uri()
     users = "listener.name.users"
     settings = {
+        "log.retention.hours": 2,
         "listener.name.small.max.connections": 1,
         "ssl.keystore.type": "PEM",
         "ssl.keystore.location": keys / "valid.pem",
@@ -236,6 +238,8 @@ def test_defaults_in_hours_are_no_synonyms_of_a_topics_keys(node: Servers) -> No
 
     [result] = ask(node, describe)["Results"]
     assert [config["Synonyms"] for config in result["Configs"]] == [[]] * len(names)
+    [retention] = [config for config in result["Configs"] if config["Name"] == "retention.ms"]
+    assert (retention["Value"], retention["ConfigSource"]) == ("7200000", DEFAULT_CONFIG)
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])

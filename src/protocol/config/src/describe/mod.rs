@@ -233,13 +233,13 @@ fn resource_value(
         }
     }
 
-    // Kafka omits a default in another unit, such as `log.retention.hours`, if no broker key is set.
+    // Kafka lists keys in other units, such as `log.retention.hours`, only after the main broker key.
+    // Without that key, it calls their value a default. Tools copy or reset what is not a default.
     let own_values = usize::from(own.contains_key(key.name()));
-    if let Some(first) = synonyms.get(own_values)
-        && first.source == ConfigSource::Default
+    while let Some(first) = synonyms.get(own_values)
         && first.name != key.broker_synonyms()[0].0
     {
-        synonyms.truncate(own_values);
+        synonyms.remove(own_values);
     }
 
     // Kafka lists the default of a key that inherits nothing only for groups.
@@ -254,13 +254,13 @@ fn resource_value(
         });
     }
 
-    let (value, source) = match in_effect {
-        Some((_, ConfigSource::Default)) | None => (
-            key.default().text().map(str::to_owned),
-            ConfigSource::Default,
-        ),
-        Some(in_effect) => in_effect,
+    let value = match in_effect {
+        Some((_, ConfigSource::Default)) | None => key.default().text().map(str::to_owned),
+        Some((value, _)) => value,
     };
+    let source = synonyms
+        .first()
+        .map_or(ConfigSource::Default, |first| first.source);
 
     Described {
         name: key.name().into(),
@@ -483,7 +483,7 @@ mod tests {
         );
         assert_eq!(
             shown(&[], &[]),
-            ("7200000".to_owned(), ConfigSource::StaticBroker)
+            ("7200000".to_owned(), ConfigSource::Default)
         );
 
         let of_none = retention(&Settings::default(), &[], &[]);
