@@ -242,13 +242,31 @@ def test_defaults_in_hours_are_no_synonyms_of_a_topics_keys(node: Servers) -> No
     assert (retention["Value"], retention["ConfigSource"]) == ("7200000", DEFAULT_CONFIG)
 
 
-@pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
-def test_only_kafka_takes_a_host_name_for_a_connection_quota(node: Servers, host: str) -> None:
-    entry = {"Entity": [{"EntityType": "ip", "EntityName": host}], "Ops": [{"Key": "connection_creation_rate", "Value": 1000.0}]}
-    reply = ask(node, request("AlterClientQuotas", Entries=[entry], ValidateOnly=True))
+def connection_quota(*hosts: str, remove: bool = False) -> Request:
+    change = {"Key": "connection_creation_rate", "Value": 1.0, "Remove": remove}
+    entries = [{"Entity": [{"EntityType": "ip", "EntityName": host}], "Ops": [change]} for host in hosts]
+    return request("AlterClientQuotas", Entries=entries)
 
-    is_refused = host == "localhost" and not node.kafkas
-    assert errors(reply) == ({INVALID_REQUEST} if is_refused else set())
+
+def test_a_connection_quota_holds_for_a_host_name(node: Servers) -> None:
+    # The resolver refuses this name without asking a name server.
+    unknown = "no..host"
+
+    def admits_a_burst() -> bool:
+        try:
+            return all(ask(node, METADATA) for _ in range(30))
+        except ConnectionError:
+            return False
+
+    with connect(node, "PLAINTEXT") as admin:
+        results = admin.exchange(connection_quota("localhost", unknown))["Entries"]
+        try:
+            codes = {result["Entity"][0]["EntityName"]: result["ErrorCode"] for result in results}
+            assert codes == {"localhost": 0, unknown: INVALID_REQUEST}
+            until("the quota holds", lambda: not admits_a_burst())
+        finally:
+            admin.exchange(connection_quota("localhost", remove=True))
+            until("the quota is gone", admits_a_burst)
 
 
 def test_a_controller_offers_and_refuses_what_only_brokers_serve(node: Servers) -> None:

@@ -40,6 +40,7 @@ mod messages;
 mod metrics;
 mod port;
 mod principal_data;
+mod quota_hosts;
 mod registration;
 mod service;
 mod service_config;

@@ -27,7 +27,10 @@ use crate::handler::refusal::refusal;
 use crate::healing::Healing;
 use crate::metrics::ClusterCounts;
 use crate::service_config::ServiceConfig;
-use crate::{Controller, NotController, apis, duplicate_node_id, handler, kraft_version, messages};
+use crate::{
+    Controller, NotController, apis, duplicate_node_id, handler, kraft_version, messages,
+    quota_hosts,
+};
 
 /// How long a scrape waits for the controller's task, which may wait for the metadata disk.
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -112,6 +115,11 @@ impl ControllerService {
                 requester,
             )
             .await;
+        }
+
+        if let Decision::AlterClientQuotas(quotas) = request {
+            let altered = quota_hosts::alter(&self.runtime, &self.controller, quotas, requester);
+            return Box::pin(altered).await;
         }
 
         match kraft_version::new_level(&request) {

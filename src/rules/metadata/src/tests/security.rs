@@ -555,13 +555,6 @@ fn an_invalid_quota_leaves_its_entity_unchanged() {
         ),
         (quota(&[user, ip], &[]), "Invalid quota entity combination"),
         (
-            quota(
-                &[("ip", Some("kafka.example"))],
-                &[(connections, Some(1.0))],
-            ),
-            "is not a valid IP",
-        ),
-        (
             quota(&[ip], &[(bytes, Some(1.0))]),
             "Invalid configuration key",
         ),

@@ -60,7 +60,7 @@ pub enum Entity {
     ClientId(Name),
     /// The clients of a user (first) that have a client id (second).
     UserAndClientId(Name, Name),
-    /// An address. A name that is not a literal IP address is stored, but matches no connection.
+    /// An address, or a host name, which each broker resolves.
     Ip(Name),
 }
 
@@ -71,6 +71,11 @@ impl Entity {
     pub const CLIENT_ID: &'static str = "client-id";
     /// Kafka's entity type of addresses.
     pub const IP: &'static str = "ip";
+
+    /// The address that `name` spells. `None` for a host name.
+    pub fn literal_address(name: &str) -> Option<IpAddr> {
+        name.trim_matches(['[', ']']).parse().ok()
+    }
 
     /// The entity with these types and names, in any order. `None` if Kafka has no such
     /// combination.
@@ -170,6 +175,8 @@ pub struct ClientQuotas {
     values: SharedMap<Entity, BTreeMap<String, f64>>,
     /// The names of the entities of each address, which has several spellings.
     addresses: SharedMap<IpAddr, Vec<Arc<str>>>,
+    /// The names that are no literal addresses.
+    hosts: SharedMap<Arc<str>, ()>,
 }
 
 impl ClientQuotas {
@@ -213,7 +220,12 @@ impl ClientQuotas {
     }
 
     fn index_address(&mut self, name: &Arc<str>, exists: bool) {
-        let Ok(address) = name.trim_matches(['[', ']']).parse::<IpAddr>() else {
+        let Some(address) = Entity::literal_address(name) else {
+            if exists {
+                self.hosts.insert(name.clone(), ());
+            } else {
+                self.hosts.remove(name);
+            }
             return;
         };
 
@@ -260,18 +272,20 @@ impl ClientQuotas {
         None
     }
 
-    /// The new connections per second that `address` may open. Of several spellings the lowest
-    /// value counts.
-    pub fn connection_rate(&self, address: IpAddr) -> Option<f64> {
+    /// The host names that have a quota, in order.
+    pub fn hosts(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.hosts.keys()
+    }
+
+    /// The new connections per second that `address` may open, to which the names `hosts` resolve.
+    /// Of several spellings and names the lowest value counts.
+    pub fn connection_rate(&self, address: IpAddr, hosts: &[Arc<str>]) -> Option<f64> {
         let rate_of = |name: Name| self.rate(&Entity::Ip(name), Kind::Connection);
 
-        if let Some(names) = self.addresses.get(&address.to_canonical()) {
-            let rates = names.iter().filter_map(|name| rate_of(Some(name.clone())));
-            if let Some(lowest) = rates.reduce(f64::min) {
-                return Some(lowest);
-            }
-        }
-        rate_of(None)
+        let spellings = self.addresses.get(&address.to_canonical());
+        let names = spellings.into_iter().flatten().chain(hosts);
+        let rates = names.filter_map(|name| rate_of(Some(name.clone())));
+        rates.reduce(f64::min).or_else(|| rate_of(None))
     }
 
     /// A value that is not above zero cannot be set, but the log may come from elsewhere.

@@ -80,8 +80,9 @@ fn the_most_specific_entity_applies_and_decides_which_clients_share() {
 fn an_address_matches_in_any_spelling() {
     let mut quotas = ClientQuotas::default();
     let key = Kind::Connection.key();
-    let rate =
-        |quotas: &ClientQuotas, address: &str| quotas.connection_rate(address.parse().unwrap());
+    let rate = |quotas: &ClientQuotas, address: &str| {
+        quotas.connection_rate(address.parse().unwrap(), &[])
+    };
     quotas.set(&Entity::Ip(name("0:0:0:0:0:0:0:1")), key, Some(3.0));
     quotas.set(&Entity::Ip(name("::1")), key, Some(5.0));
     quotas.set(&Entity::Ip(name("192.0.2.1")), key, Some(7.0));

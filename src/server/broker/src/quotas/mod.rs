@@ -2,6 +2,7 @@
 //! a throttle time, and its connection is muted for that time (KIP-219).
 
 mod account;
+mod hosts;
 mod throttle_time;
 mod throttled;
 
@@ -19,6 +20,7 @@ use milena_wire::ApiKey;
 use crate::coordinators::state_requests::STATE_APIS;
 use crate::metadata_view::MetadataView;
 pub(crate) use account::Account;
+use hosts::HostsByAddress;
 use throttled::ThrottledClients;
 
 const REJECTED_CONNECTIONS: Metric = Metric::counter(
@@ -33,6 +35,7 @@ pub(crate) struct Quotas {
     metadata: MetadataView,
     usage: Shared<Usage>,
     connections: Shared<ConnectionUsage>,
+    hosts: HostsByAddress,
     throttled: Shared<ThrottledClients>,
     rejected_connections: Counter,
 }
@@ -47,6 +50,7 @@ impl Quotas {
             metadata: metadata.clone(),
             usage: runtime.shared(Usage::new(windows)),
             connections: runtime.shared(ConnectionUsage::new(windows)),
+            hosts: hosts::watch(runtime, metadata),
             throttled: runtime.shared(ThrottledClients::default()),
             rejected_connections: Counter::default(),
         }
@@ -91,7 +95,11 @@ impl Quotas {
     /// address is above its `connection_creation_rate`.
     pub(crate) fn admits(&self, address: IpAddr) -> Result<(), Duration> {
         let snapshot = self.metadata.snapshot_now();
-        let Some(limit) = snapshot.image.client_quotas().connection_rate(address) else {
+        let quotas = snapshot.image.client_quotas();
+        let hosts = self
+            .hosts
+            .with_now(|all| all.get(&address.to_canonical()).cloned());
+        let Some(limit) = quotas.connection_rate(address, &hosts.unwrap_or_default()) else {
             return Ok(());
         };
 

@@ -2,7 +2,6 @@
 //! the others. It must never remove a value that is not stored.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 
 use milena_security::quota::{Entity, Kind};
 use milena_types::ErrorCode;
@@ -104,16 +103,6 @@ fn alter(
 ) -> Result<Vec<MetadataRecord>, ApiError> {
     let entity = check_entity(parts)?;
     let stored = |op: &OpData| image.client_quotas().get(&entity, &op.key);
-
-    // Apache Kafka may have stored a host name, which must stay removable.
-    if let Entity::Ip(Some(name)) = &entity
-        && name.trim_matches(['[', ']']).parse::<IpAddr>().is_err()
-        && !ops.iter().all(|op| op.remove && stored(op).is_some())
-    {
-        return invalid(format!(
-            "{name} is not a valid IP address. Host names are not resolved."
-        ));
-    }
 
     let mut records = Vec::new();
     for op in ops {
