@@ -37,6 +37,8 @@ const CRITICAL: &[&str] = &[
     "create.topic.policy.class.name",
     "inter.broker.listener.name",
     "listeners",
+    // Nodes and administrators would be locked out.
+    "super.users",
     // No file for Kafka has Milena's own keys.
     "http.listeners",
     "milena.",

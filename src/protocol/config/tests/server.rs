@@ -231,6 +231,7 @@ fn misspelt_critical_keys_are_refused_with_line_and_suggestion() {
             "log.cleaner.delete.retension.ms",
             "log.cleaner.delete.retention.ms",
         ),
+        ("super.user", "super.users"),
         ("LOG_DIRS", "log.dirs"),
     ] {
         assert_eq!(
