@@ -175,12 +175,15 @@ impl<C: Side> Reloading<C> {
                 let chain = OwnChain::of(key)?;
 
                 // A listener opens with an expired certificate, which its clients refuse until it is
-                // renewed. An error would stop replication and all other listeners too.
-                if !C::IS_SERVER || old.is_some() {
+                // renewed. An error would stop replication and all other listeners too. Nor may
+                // that certificate block other changes, such as a stricter trust store.
+                let old_key = old.as_ref().and_then(|old| old.key.as_ref());
+                let is_replacement = old_key.is_some_and(|old_key| old_key.cert != key.cert);
+                if !C::IS_SERVER || is_replacement {
                     chain.check_leaf_dates(parts.now())?;
                 }
 
-                if let Some(old_key) = old.as_ref().and_then(|old| old.key.as_ref()) {
+                if let Some(old_key) = old_key {
                     // A client that trusts only its own certificate must keep the same one as the
                     // listener.
                     let is_served = C::IS_SERVER || peers == Peers::Itself;

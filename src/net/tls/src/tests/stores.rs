@@ -172,6 +172,9 @@ fn an_expired_certificate_stops_only_the_clients_of_its_listener() {
             "CN=old expired on",
         );
 
+        let stricter = world.settings(&format!("{expired}; client.auth=required"));
+        acceptor.check(stricter).await.unwrap();
+
         world.issue("renewed", "/CN=old", "ca", LOCALHOST);
         acceptor
             .reconfigure(world.settings("keystore.location=renewed.pem"))
