@@ -65,6 +65,13 @@ def test_a_default_profile_is_refused_until_it_is_switched_off(lab: Lab) -> None
     assert paths[0] == "/latest/api/token"
 
 
+def test_a_profile_with_only_a_region_keeps_the_role(lab: Lab) -> None:
+    (lab.folder / ".aws").mkdir()
+    (lab.folder / ".aws/config").write_text("[profile north]\nregion = eu-north-1\n")
+    _, paths = list_backup(lab, "s3://vault", {"AWS_PROFILE": "north"})
+    assert paths[0] == "/latest/api/token"
+
+
 def test_empty_variables_do_not_hide_the_role(lab: Lab) -> None:
     _, paths = list_backup(lab, "s3://vault", {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": "", "AWS_PROFILE": ""})
     assert paths[0] == "/latest/api/token"

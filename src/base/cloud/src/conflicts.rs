@@ -42,7 +42,10 @@ fn check_encryption(settings: &Settings) -> Result<(), String> {
     }
 
     let needs_kms = |name: &str| {
-        format!("`{name}` needs {ENCRYPTION}=aws:kms, which also reads earlier objects")
+        format!(
+            "`{name}` needs {ENCRYPTION}=aws:kms, which also reads earlier objects. To keep the \
+             default encryption of the bucket, remove the option"
+        )
     };
     let uses_kms = matches!(kind, Some("aws:kms" | "aws:kms:dsse"));
     match settings.get("aws_sse_kms_key_id") {
@@ -87,7 +90,8 @@ fn check_s3_endpoint(settings: &Settings, bucket: &str, prefix: &str) -> Result<
     if settings.get(VIRTUAL_HOSTS).is_some_and(is_on) && !names_bucket(endpoint, bucket) {
         let mut reason = format!(
             "with `{VIRTUAL_HOSTS}`, the endpoint must begin with the bucket of the URL, as in \
-             https://{bucket}.HOST"
+             https://{bucket}.HOST. If the host is another name of the bucket, write that host \
+             as the bucket of the URL"
         );
         if !prefix.is_empty() {
             reason.push_str(&format!(
@@ -109,7 +113,8 @@ fn names_bucket(endpoint: &str, bucket: &str) -> bool {
         let is_whole_host = rest.is_empty() || rest.starts_with([':', '/']);
         rest.starts_with('.') || (is_whole_host && bucket.contains('.'))
     });
-    is_in_host || address.split('/').skip(1).any(|part| part == bucket)
+    let is_access_point = address.contains(".s3-accesspoint");
+    is_in_host || is_access_point || address.split('/').skip(1).any(|part| part == bucket)
 }
 
 fn check_azure_endpoint(settings: &Settings, environment: &Environment) -> Result<(), String> {
@@ -173,7 +178,11 @@ mod tests {
     #[test]
     fn virtual_hosts_need_the_bucket_in_the_endpoint() {
         let at = |host: &str| checked(&S3, &format!("{VIRTUAL_HOSTS}=yes endpoint=https://{host}"));
-        for host in ["vault.s3.test", "s3.test/vault"] {
+        for host in [
+            "vault.s3.test",
+            "s3.test/vault",
+            "door-1.s3-accesspoint.test",
+        ] {
             assert_eq!(at(host), Ok(()));
         }
         for host in ["s3.test", "vaults.s3.test", "vault:9000"] {

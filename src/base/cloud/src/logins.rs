@@ -103,6 +103,10 @@ pub(super) fn check(
     settings: &Settings,
     environment: &Environment,
 ) -> Result<(), String> {
+    if settings.get("azure_credential_type") == Some("managed_identity") {
+        return check_managed_identity(settings);
+    }
+
     // With either of these options, the library does not search for a login.
     let has_type = settings
         .get("azure_credential_type")
@@ -133,9 +137,7 @@ pub(super) fn check(
             }
 
             return Err(match used.needs.first() {
-                Some(other) => format!(
-                    "`{name}` has no effect, since `{other}` chooses another login: remove one"
-                ),
+                Some(other) => overridden(name, other),
                 None => {
                     let missing = login.first_missing(settings).expect("it was skipped");
                     format!("a login with `{name}` also needs `{missing}`")
@@ -144,6 +146,9 @@ pub(super) fn check(
         }
     }
 
+    if used.needs.is_empty() {
+        check_managed_identity(settings)?;
+    }
     if used
         .needs
         .iter()
@@ -154,6 +159,22 @@ pub(super) fn check(
         return Ok(());
     }
     (used.check_environment)(environment)
+}
+
+fn overridden(name: &str, other: &str) -> String {
+    format!("`{name}` has no effect, since `{other}` chooses another login: remove one")
+}
+
+/// A machine of Azure can have several identities. The library sends only the first of these names.
+fn check_managed_identity(settings: &Settings) -> Result<(), String> {
+    let names = ["azure_msi_resource_id", "azure_object_id", CLIENT_ID];
+    let mut given = names.into_iter().filter(|name| is_set(settings, name));
+    if let Some(used) = given.next()
+        && let Some(name) = given.find(|name| settings.get_explicit(name).is_some())
+    {
+        return Err(overridden(name, used));
+    }
+    Ok(())
 }
 
 impl Login {
@@ -188,15 +209,16 @@ fn check_aws_instance(environment: &Environment) -> Result<(), String> {
     Ok(())
 }
 
+/// With a profile that names no identity, the tools of AWS take the role too.
 fn check_aws_profiles(environment: &Environment) -> Result<(), String> {
     const ADVICE: &str = "use `aws configure export-credentials`";
 
-    for variable in ["AWS_PROFILE", "AWS_DEFAULT_PROFILE"] {
-        if environment.contains_key(variable) {
-            return Err(format!("{variable} is not supported: {ADVICE}"));
-        }
-    }
+    let chosen = environment
+        .get_key_value("AWS_PROFILE")
+        .or(environment.get_key_value("AWS_DEFAULT_PROFILE"));
+    let name = chosen.map_or("default", |(_, name)| name.as_str());
 
+    let mut profile = Profile::Missing;
     for (variable, file) in [
         ("AWS_SHARED_CREDENTIALS_FILE", "credentials"),
         ("AWS_CONFIG_FILE", "config"),
@@ -204,20 +226,41 @@ fn check_aws_profiles(environment: &Environment) -> Result<(), String> {
         let usual = environment
             .get("HOME")
             .map(|home| format!("{home}/.aws/{file}"));
-        if let Some(path) = environment.get(variable).cloned().or(usual)
-            && std::fs::read_to_string(&path).is_ok_and(|text| has_default_login(&text))
-        {
+        let Some(path) = environment.get(variable).cloned().or(usual) else {
+            continue;
+        };
+
+        let text = std::fs::read_to_string(&path).unwrap_or_default();
+        profile = profile.max(find_profile(&text, name));
+        if name == "default" && profile == Profile::WithIdentity {
             return Err(format!(
                 "the default profile in {path} is not supported: {ADVICE}, or set \
                  {variable}=/dev/null to log in with the role of this machine"
             ));
         }
     }
-    Ok(())
+
+    match chosen {
+        Some((variable, _)) if name != "default" && profile != Profile::WithoutIdentity => {
+            Err(format!(
+                "{variable} is not supported: {ADVICE}, or unset it to log in with the role of \
+                 this machine"
+            ))
+        }
+        _ => Ok(()),
+    }
 }
 
-/// Whether the default profile in a file of AWS names an identity, and not only a region.
-fn has_default_login(text: &str) -> bool {
+/// What a file of AWS says about a profile. Of several files, the greatest value counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Profile {
+    Missing,
+    /// It has only settings such as a region.
+    WithoutIdentity,
+    WithIdentity,
+}
+
+fn find_profile(text: &str, name: &str) -> Profile {
     const KEYS: [&str; 6] = [
         "aws_access_key_id",
         "credential_process",
@@ -227,20 +270,24 @@ fn has_default_login(text: &str) -> bool {
         "sso_start_url",
     ];
 
-    let mut is_default = false;
+    let mut profile = Profile::Missing;
+    let mut is_inside = false;
     for line in text.lines().map(str::trim) {
         if let Some((section, _)) = line.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
-            is_default = matches!(section.trim(), "default" | "profile default");
-        } else if let Some((key, _)) = line.split_once('=')
-            && is_default
+            is_inside = section.trim().trim_start_matches("profile ").trim() == name;
+            if is_inside {
+                profile = Profile::WithoutIdentity;
+            }
+        } else if let Some((key, _)) = line.split_once(['=', ':'])
+            && is_inside
             && KEYS
                 .iter()
                 .any(|known| known.eq_ignore_ascii_case(key.trim()))
         {
-            return true;
+            return Profile::WithIdentity;
         }
     }
-    false
+    profile
 }
 
 fn check_azure_machine(environment: &Environment) -> Result<(), String> {
@@ -261,7 +308,7 @@ fn check_azure_machine(environment: &Environment) -> Result<(), String> {
 /// These tests build no client, so they cannot send a request.
 #[cfg(test)]
 mod tests {
-    use super::{Login, check, has_default_login};
+    use super::{Login, Profile, check, find_profile};
     use crate::options::tests::pairs;
     use crate::options::{self, Cloud};
 
@@ -299,6 +346,13 @@ mod tests {
             ),
             (&AZURE, "client_id=a client_secret=b", "", "tenant_id`"),
             (&AZURE, "account_key=a sas_key=b", "", "sas_key`"),
+            (&AZURE, "client_id=a", "AZURE_OBJECT_ID=b", "client_id`"),
+            (
+                &AZURE,
+                "client_id=a object_id=b credential_type=managed_identity",
+                "",
+                "client_id`",
+            ),
             (&AZURE, "", "AZURE_CLIENT_CERTIFICATE_PATH=a", "CERTIFICATE"),
         ] {
             let reason = checked(cloud, options, variables).unwrap_err();
@@ -310,6 +364,7 @@ mod tests {
     fn a_complete_login_and_none_at_all_are_accepted() {
         for (cloud, options, variables) in [
             (&S3, "", ""),
+            (&S3, "", "AWS_PROFILE=default"),
             (&S3, "skip_signature=false", KEYS),
             (&S3, "access_key_id=a secret_access_key=b", "AWS_PROFILE=c"),
             (&S3, "role_arn=a", "AWS_WEB_IDENTITY_TOKEN_FILE=b"),
@@ -325,8 +380,10 @@ mod tests {
     }
 
     #[test]
-    fn a_default_profile_counts_only_with_an_identity() {
-        assert!(has_default_login("[a]\n[default]\nrole_arn = b"));
-        assert!(!has_default_login("[default]\nregion=a\n[b]\nrole_arn=c"));
+    fn a_profile_counts_only_with_an_identity() {
+        let text = "[default]\nregion=a\n[profile b]\nrole_arn = c";
+        assert_eq!(find_profile(text, "default"), Profile::WithoutIdentity);
+        assert_eq!(find_profile(text, "b"), Profile::WithIdentity);
+        assert_eq!(find_profile(text, "c"), Profile::Missing);
     }
 }
