@@ -11,9 +11,11 @@ use milena_terminal::Problem;
 use milena_terminal::input::sources;
 use serde_json::{Value, json};
 
+use super::attempts::{Attempts, Failure, Next};
 use super::release::variable;
 
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+const DRY_RUN: &str = "?dryRun=All";
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// How often a request is sent while the server is away or overloaded.
 const ATTEMPTS: u32 = 60;
@@ -31,6 +33,27 @@ pub const POD: Kind = Kind("api/v1", "pods");
 pub const SECRET: Kind = Kind("api/v1", "secrets");
 pub const SERVICE: Kind = Kind("api/v1", "services");
 pub const STATEFUL_SET: Kind = Kind("apis/apps/v1", "statefulsets");
+
+/// How the last attempt of a request has ended.
+pub struct ApiError {
+    pub failure: Failure,
+    pub message: String,
+}
+
+impl ApiError {
+    fn refused(message: String) -> ApiError {
+        ApiError {
+            failure: Failure::Refused,
+            message,
+        }
+    }
+}
+
+impl From<ApiError> for Problem {
+    fn from(error: ApiError) -> Problem {
+        error.message
+    }
+}
 
 pub struct Api {
     pub runtime: Runtime,
@@ -60,8 +83,8 @@ impl Api {
     }
 
     pub async fn get(&self, kind: Kind, name: &str) -> Result<Option<Value>, Problem> {
-        self.send(Method::GET, kind, &format!("/{name}"), None)
-            .await
+        let target = format!("/{name}");
+        Ok(self.send(Method::GET, kind, &target, None).await?)
     }
 
     /// Like [`Api::get`], for an object that must exist.
@@ -78,14 +101,15 @@ impl Api {
         Ok(items(&list["items"]).to_vec())
     }
 
-    /// Fails if the server would refuse `object` for anything but its name, and changes nothing.
-    pub async fn check_create(&self, kind: Kind, object: Value) -> Result<(), Problem> {
-        self.write(Method::POST, kind, "?dryRun=All", object).await
+    /// Fails if the server would refuse `object` in place of the one of its name. Changes nothing.
+    pub async fn check_create(&self, kind: Kind, object: Value) -> Result<(), ApiError> {
+        match self.write(Method::POST, kind, DRY_RUN, object).await {
+            Err(error) if matches!(error.failure, Failure::Exists | Failure::QuotaFull) => Ok(()),
+            other => other,
+        }
     }
 
-    /// Creates an object, unless one of its name exists: an attempt whose answer was lost may have
-    /// created it.
-    pub async fn create(&self, kind: Kind, object: Value) -> Result<(), Problem> {
+    pub async fn create(&self, kind: Kind, object: Value) -> Result<(), ApiError> {
         self.write(Method::POST, kind, "?fieldManager=milena", object)
             .await
     }
@@ -93,13 +117,13 @@ impl Api {
     /// Merges `change` into an object (RFC 7386).
     pub async fn patch(&self, kind: Kind, name: &str, change: Value) -> Result<(), Problem> {
         let target = format!("/{name}?fieldManager=milena");
-        self.write(Method::PATCH, kind, &target, change).await
+        Ok(self.write(Method::PATCH, kind, &target, change).await?)
     }
 
     /// Fails if [`Api::patch`] would, and changes nothing.
     pub async fn check_patch(&self, kind: Kind, name: &str, change: Value) -> Result<(), Problem> {
-        let target = format!("/{name}?dryRun=All");
-        self.write(Method::PATCH, kind, &target, change).await
+        let target = format!("/{name}{DRY_RUN}");
+        Ok(self.write(Method::PATCH, kind, &target, change).await?)
     }
 
     /// Begins to delete an object, if it exists. Only pods that are down are deleted, and these need
@@ -107,6 +131,17 @@ impl Api {
     pub async fn delete(&self, kind: Kind, name: &str) -> Result<(), Problem> {
         let options = json!({ "gracePeriodSeconds": 30 });
         self.send(Method::DELETE, kind, &format!("/{name}"), Some(options))
+            .await?;
+        Ok(())
+    }
+
+    /// Begins to delete `object`. Fails with [`Failure::Changed`] if it is no longer as it was read.
+    pub async fn delete_unchanged(&self, kind: Kind, object: &Value) -> Result<(), ApiError> {
+        let metadata = &object["metadata"];
+        let target = format!("/{}", text(&metadata["name"]));
+        let options =
+            json!({ "preconditions": { "resourceVersion": metadata["resourceVersion"] } });
+        self.send(Method::DELETE, kind, &target, Some(options))
             .await?;
         Ok(())
     }
@@ -138,9 +173,11 @@ impl Api {
         kind: Kind,
         rest: &str,
         body: Value,
-    ) -> Result<(), Problem> {
+    ) -> Result<(), ApiError> {
         let written = self.send(method, kind, rest, Some(body)).await?;
-        written.map(drop).ok_or_else(|| missing(kind, rest))
+        written
+            .map(drop)
+            .ok_or_else(|| ApiError::refused(missing(kind, rest)))
     }
 
     /// `None`: there is no such object.
@@ -150,7 +187,7 @@ impl Api {
         Kind(group, plural): Kind,
         rest: &str,
         body: Option<Value>,
-    ) -> Result<Option<Value>, Problem> {
+    ) -> Result<Option<Value>, ApiError> {
         let target = format!("/{group}/namespaces/{}/{plural}{rest}", self.namespace);
         let media_type = if method == Method::PATCH {
             "application/merge-patch+json"
@@ -159,10 +196,13 @@ impl Api {
         };
         let body = body.map(|body| (media_type, Bytes::from(body.to_string())));
 
+        let mut attempts = Attempts::new(rest.ends_with(DRY_RUN));
+        let mut failure = Failure::Unknown;
         let mut reason = String::new();
         for _ in 0..ATTEMPTS {
             // The kubelet renews the token during a long drain.
-            let url = self.url.clone().with_token(&account_file("token")?);
+            let token = account_file("token").map_err(ApiError::refused)?;
+            let url = self.url.clone().with_token(&token);
             let client = HttpClient::new(&self.runtime, url, TIMEOUT);
 
             match client.send(method.clone(), &target, body.clone()).await {
@@ -172,27 +212,32 @@ impl Api {
                     if status.is_success() {
                         return answer
                             .map(Some)
-                            .map_err(|error| format!("{target}: {error}"));
+                            .map_err(|error| ApiError::refused(format!("{target}: {error}")));
                     }
                     if status == StatusCode::NOT_FOUND {
                         return Ok(None);
                     }
 
                     let answer = answer.unwrap_or_default();
-                    if method == Method::POST && answer["reason"] == "AlreadyExists" {
-                        return Ok(Some(answer));
-                    }
-
+                    failure = Failure::of_answer(status, &answer);
                     reason = format!("{status}: {}", text(&answer["message"]));
-                    if status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS {
-                        break;
-                    }
                 }
-                Err(error) => reason = error.to_string(),
+                Err(error) => {
+                    failure = Failure::Unknown;
+                    reason = error.to_string();
+                }
             }
-            self.runtime.sleep(POLL_INTERVAL).await;
+
+            match attempts.after(failure) {
+                Next::Succeed => return Ok(Some(Value::Null)),
+                Next::Repeat => self.runtime.sleep(POLL_INTERVAL).await,
+                Next::Fail => break,
+            }
         }
-        Err(format!("Kubernetes, {method} {plural}: {reason}"))
+        Err(ApiError {
+            failure,
+            message: format!("Kubernetes, {method} {plural}: {reason}"),
+        })
     }
 }
 

@@ -5,6 +5,7 @@
 //! cluster, so a rollback or a failed upgrade cannot mislead them. Each can be repeated.
 
 mod api;
+mod attempts;
 mod cluster;
 mod declared;
 mod finish;

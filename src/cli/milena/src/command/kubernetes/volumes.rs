@@ -7,12 +7,14 @@
 //! 2. **A StatefulSet is deleted without its pods and claims.** After a crash before the new one
 //!    exists, the nodes go on running, and Helm creates it in the next upgrade.
 //! 3. **If the new StatefulSet is refused all the same, the old one is created again.**
-//! 4. **Only a claim without a volume is deleted.** It is read again just before.
+//! 4. **Only a claim without a volume is deleted.** Kubernetes checks that the claim has not
+//!    changed since it was seen without one. Otherwise a node could lose a volume that it has just got.
 
 use milena_terminal::{Problem, output};
 use serde_json::{Value, json};
 
-use super::api::{Api, CLAIM, POD, STATEFUL_SET};
+use super::api::{Api, CLAIM, POD, POLL_INTERVAL, STATEFUL_SET};
+use super::attempts::Failure;
 use super::live::{Claim, Live};
 use super::release::Group;
 
@@ -99,12 +101,8 @@ impl<'a> Change<'a> {
         }
 
         for claim in &self.unbound {
-            // It may have got a volume in the meantime.
-            let now = api.require(CLAIM, &claim.name).await?;
-            if now["spec"]["volumeName"].is_null() {
-                api.delete(CLAIM, &claim.name).await?;
-                api.delete(POD, &claim.pod).await?;
-            }
+            assert!(!claim.has_volume, "rule 4: {} is empty", claim.name);
+            delete_if_unbound(api, claim).await?;
         }
         Ok(())
     }
@@ -119,16 +117,39 @@ impl<'a> Change<'a> {
         let created = api
             .create(STATEFUL_SET, with_new_template(&old, self.group))
             .await;
-        if let Err(problem) = &created {
-            let restored = api.create(STATEFUL_SET, copy_of(&old)).await;
-            restored.map_err(|further| format!("{problem}; {name} stays deleted: {further}"))?;
+        if let Err(error) = &created
+            && let Err(further) = api.create(STATEFUL_SET, copy_of(&old)).await
+            && further.failure != Failure::Exists
+        {
+            return Err(format!(
+                "{}; {name} stays deleted: {}",
+                error.message, further.message
+            ));
         }
 
         // Helm may only change the fields that it owns.
         let owners = json!({ "metadata": { "managedFields": old["metadata"]["managedFields"] } });
         let patched = api.patch(STATEFUL_SET, name, owners).await;
-        created.and(patched)
+        created?;
+        patched
     }
+}
+
+/// Deletes a claim and its pod, unless the claim has got a volume in the meantime.
+async fn delete_if_unbound(api: &Api, claim: &Claim) -> Result<(), Problem> {
+    while let Some(now) = api.get(CLAIM, &claim.name).await? {
+        if !now["spec"]["volumeName"].is_null() {
+            return Ok(());
+        }
+        match api.delete_unchanged(CLAIM, &now).await {
+            Ok(()) => break,
+            Err(error) if error.failure == Failure::Changed => {
+                api.runtime.sleep(POLL_INTERVAL).await
+            }
+            Err(error) => return Err(error.message),
+        }
+    }
+    api.delete(POD, &claim.pod).await
 }
 
 /// A StatefulSet without the fields that the server sets.
