@@ -135,7 +135,25 @@ def test_a_topic_without_acls_is_promoted_only_once_it_is_protected(lab: Lab) ->
     # The lists of ACLs differ, but whoever may read a topic may describe it too.
     source.milena("acl", "allow", "ann", "--topic", "salaries", "-o", "read")
     target.milena("acl", "allow", "ann", "--topic", "salaries", "-o", "describe")
+    with pytest.raises(AssertionError, match="everybody may use the cluster"):
+        target.milena("mirror", "promote", "old")
+
+    target.milena("acl", "allow", "admin", "--cluster", "-o", "alter")
     target.milena("mirror", "promote", "old", "--still-for", "100ms")
+
+
+def test_a_grant_for_a_transactional_id_of_the_source_is_a_wider_right(lab: Lab) -> None:
+    source = Cluster(lab.enter_context(Lab()), settings=ACLS, cluster_id=SOURCE_ID)
+    target = Cluster(lab, settings=ACLS)
+    source.milena("produce", "orders", stdin="a\n")
+    source.milena("acl", "allow", "ann", "--transactional-id", "billing", "-o", "write")
+    target.milena("acl", "allow", "bob", "--transactional-id", "local", "-o", "write")
+    target.milena("mirror", "create", "old", "--topics", "orders", "--acls", "--from", source.bootstrap)
+    target.milena("mirror", "promote", "old", "--dry-run")
+
+    target.milena("acl", "allow", "bob", "--transactional-id", "bill", "--prefixed", "-o", "write")
+    with pytest.raises(AssertionError, match="--accept-wider-rights"):
+        target.milena("mirror", "promote", "old")
 
 
 def test_a_mirror_and_its_reversal_bring_no_other_topic_and_no_wider_right(lab: Lab) -> None:

@@ -10,7 +10,7 @@ use milena_mirror::Selection;
 use milena_mirror::patterns::listed;
 use milena_mirror_client::acls::{Changes, changes, copied, has_moved, is_fence, is_owned, limits};
 use milena_mirror_client::{Error, Result};
-use milena_security::acl::Authorizer;
+use milena_security::acl::{Authorizer, CLUSTER_NAME, Operation, WILDCARD, WILDCARD_PRINCIPAL};
 use milena_types::{ErrorCode, NodeId};
 
 use super::access::Access;
@@ -34,9 +34,31 @@ struct Sides {
     /// This cluster after the `pending` changes.
     promoted: Access,
     pending: Changes,
+    /// The source's grants for single transactional ids and prefixes. Those producers may move here.
+    producers: Vec<AclBinding>,
 }
 
 impl Sides {
+    /// Whether a grant reaches the copies without naming them. With the transactional id of a producer,
+    /// one can abort its transactions. With the cluster, one can change ACLs or fetch as a replica;
+    /// a single user with such a grant is an administrator, like a super user.
+    fn reaches_copies(&self, acl: &AclBinding) -> bool {
+        match acl.resource_type {
+            ResourceType::TransactionalId => self.producers.iter().any(|grant| limits(acl, grant)),
+            ResourceType::Cluster => {
+                let is_powerful = matches!(
+                    acl.operation,
+                    Operation::All
+                        | Operation::Alter
+                        | Operation::AlterConfigs
+                        | Operation::ClusterAction
+                );
+                is_powerful && acl.principal == WILDCARD_PRINCIPAL
+            }
+            _ => false,
+        }
+    }
+
     fn is_widened_by(&self, acl: &AclBinding) -> bool {
         self.now.exceeds_within(&self.source, acl)
             || self.promoted.exceeds_within(&self.source, acl)
@@ -128,6 +150,13 @@ async fn check_access(
     let mut promoted = [here, pending.new.as_slice()].concat();
     promoted.retain(|acl| !pending.revoked.contains(acl));
 
+    let mut producers = there.unwrap_or_default().to_vec();
+    producers.retain(|acl| {
+        acl.resource_type == ResourceType::TransactionalId
+            && acl.permission == Permission::Allow
+            && acl.name != WILDCARD
+    });
+
     let source = Authorizer::new(
         of_source.super_users.clone().unwrap_or_default(),
         of_source.is_open == Some(true),
@@ -138,10 +167,13 @@ async fn check_access(
         now: Access::new(here, target.clone()),
         promoted: Access::new(&promoted, target),
         pending,
+        producers,
     };
 
-    let is_grant =
-        |acl: &AclBinding| acl.permission == Permission::Allow && concerns(scope, groups, acl);
+    let is_grant = |acl: &AclBinding| {
+        acl.permission == Permission::Allow
+            && (concerns(scope, groups, acl) || sides.reaches_copies(acl))
+    };
     match there {
         Some(there) => compare(scope, groups, there, here, &sides, audit)?,
         None if here.iter().any(is_grant) => audit.add(
@@ -152,6 +184,12 @@ async fn check_access(
     }
     if of_target.is_open != Some(false) {
         check_unprotected(scope, groups, &sides, of_target.is_open.is_some(), audit);
+    }
+    if of_target.is_open == Some(true) && of_source.is_open.is_none() {
+        audit.add(
+            Kind::Note,
+            format!("the source does not show {ALLOW_EVERYONE}, so it counts as false there"),
+        );
     }
 
     // Nearly every cluster has administrators of its own, so they do not stop a promotion.
@@ -166,7 +204,7 @@ async fn check_access(
     Ok(())
 }
 
-/// Names the topics and groups that will have no ACL here, and so be open to more than at the source.
+/// Names the resources that will have no ACL here, and so be open to more than at the source.
 fn check_unprotected(
     scope: &Scope<'_>,
     groups: &[String],
@@ -180,9 +218,20 @@ fn check_unprotected(
         return;
     }
 
+    let ids = BTreeSet::from_iter(sides.producers.iter().map(|grant| grant.name.clone()));
     for (kind, noun, mut names) in [
         (ResourceType::Topic, "", topics),
         (ResourceType::Group, "the groups ", groups.to_vec()),
+        (
+            ResourceType::TransactionalId,
+            "the transactional ids ",
+            Vec::from_iter(ids),
+        ),
+        (
+            ResourceType::Cluster,
+            "the cluster resource ",
+            vec![CLUSTER_NAME.to_owned()],
+        ),
     ] {
         names.retain(|name| {
             !sides.promoted.has_acl(kind, name)
@@ -192,8 +241,10 @@ fn check_unprotected(
             continue;
         }
 
-        // The setting is off by default. If it is hidden, only a lost ACL stops a promotion.
-        let loses_acl = names.iter().any(|name| sides.source.has_acl(kind, name));
+        // The setting is off by default. If it is hidden, only a lost ACL stops a promotion. The
+        // ACLs of the cluster are never copied, so they do not count as lost.
+        let loses_acl = kind != ResourceType::Cluster
+            && names.iter().any(|name| sides.source.has_acl(kind, name));
         let finding = if is_known_open || loses_acl {
             Kind::WiderRight
         } else {
@@ -294,14 +345,17 @@ fn compare(
     }
 
     for acl in &here - &there {
-        let applies = concerns(scope, groups, acl);
+        let applies = concerns(scope, groups, acl) || sides.reaches_copies(acl);
         let kind = if is_over || has_moved(acl, report) {
             continue;
         } else if pending.revoked.contains(acl) {
             Kind::Pending
         } else if !applies
             && !is_owned(acl, report)
-            && acl.resource_type != ResourceType::TransactionalId
+            && !matches!(
+                acl.resource_type,
+                ResourceType::TransactionalId | ResourceType::Cluster
+            )
         {
             continue;
         } else if applies && acl.permission == Permission::Allow && sides.is_widened_by(acl) {
