@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use milena_client::Client;
 use milena_config::{RESTORE_FROM, RestoreSource};
+use milena_probe::always;
 use milena_runtime::{BoxFuture, ObjectInfo, ObjectStore};
 use milena_tier::{ObjectKind, SegmentKey};
 use milena_tiering::{Catalogue, Record};
@@ -98,6 +99,11 @@ impl Survey {
             kind != Some(ObjectKind::Manifest)
         });
         for object in &self.orphans {
+            always!(
+                SegmentKey::parse(&object.key).is_some(),
+                "rule 2: {} belongs to a segment",
+                object.key
+            );
             let deleted = store.delete(&object.key).await;
             deleted.map_err(|error| format!("deleting {}: {error}", object.key))?;
         }

@@ -6,6 +6,7 @@ use milena_client::{AclFilter, Client};
 use milena_mirror::protocol::{Command, Update};
 use milena_mirror::{Login, Mirror, MirrorReport, Options, Phase, ProblemKind, Source};
 use milena_mirror_client::{Error, Result, control, topics};
+use milena_probe::always;
 use milena_runtime::BoxFuture;
 use milena_types::TopicName;
 
@@ -184,6 +185,14 @@ pub fn delete<'a>(
             let report = control::describe(target, name).await?;
             let copies = deletable_copies(name, &report)?;
             check_deletable(target, &copies).await?;
+
+            for topic in &copies {
+                let is_original = report.topics[topic.as_str()].origin.is_adopted;
+                always!(
+                    !is_original && report.phase_of(topic.as_str()) != Phase::CutOver,
+                    "rule 1: {topic} has only copied records"
+                );
+            }
             for deleted in target.delete_topics(&copies).await? {
                 deleted.result.map_err(Error::Client)?;
             }

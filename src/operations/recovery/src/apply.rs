@@ -1,7 +1,22 @@
 //! Gives one node the metadata log of a plan.
+//!
+//! # Rules
+//!
+//! 1. **Only a node that is as it was surveyed is changed.** Otherwise it may have records that the
+//!    leaders of the plan lack, and would truncate them.
+//! 2. **Logs are renamed, and never deleted.** That holds for the old metadata log, and for the logs
+//!    that have diverged from their new leader.
+//! 3. **Diverged logs are set aside before the metadata log is replaced.** After a crash in between,
+//!    the node has its old metadata, and the next attempt does the rest. In the other order, that
+//!    attempt would skip them, and the node would truncate them as a follower.
+//! 4. **The new log is durable before the old one is renamed.** After a crash between the two renames,
+//!    `finish_install` does the second.
+//! 5. **A plan is installed once.** The name of the kept log records that, so a repeated command
+//!    cannot undo what the new quorum has written.
 
 use milena_metalog::offline::finish_install;
 use milena_node::StoppedNode;
+use milena_probe::always;
 use milena_runtime::BoxFuture;
 
 use crate::error::RecoveryError;
@@ -27,9 +42,15 @@ pub fn apply<'a>(
                     diverged.push((log.directory, log.name.as_str()));
                 }
             }
+            always!(
+                plan.surveys.iter().any(|survey| survey.setup == now.setup),
+                "rule 1: the plan was made for this node"
+            );
             node.settle_logs(&diverged).await?;
 
             plan.log.install(&node.disk, &node.points).await?;
+            let is_recorded = plan.log.is_installed(&node.disk).await?;
+            always!(is_recorded, "rules 2 and 5: the old log is kept");
         }
 
         Ok(format!("{}/{}", node.disk.path(), plan.log.kept_name()))

@@ -3,6 +3,20 @@
 //! The topics begin as the read-only copies of a mirror, and end with its fail-over, which aborts the
 //! open transactions and resets the producers. The mirror and the ends of its partitions are all the
 //! state there is, so an interrupted restore goes on when it is repeated.
+//!
+//! # Rules
+//!
+//! 1. **Records go only into copies that this restore has created.** A topic that a client has created
+//!    under the same name stops the restore, and keeps its records.
+//! 2. **Losses are noted in the mirror before the first record is written.** An attempt after a crash
+//!    may not meet the damage again, and would report a complete restore.
+//! 3. **ACLs come before topics, and settings before records.** After a crash in between, nobody reads
+//!    what was denied, and no shorter retention deletes what was restored.
+//! 4. **Groups get their offsets only when every log is complete.** An offset is moved into its log, so
+//!    a shorter log would move it back.
+//! 5. **Topics take writes only after all of that, and get no saved record or offset from then on.** An
+//!    attempt after the fail-over would otherwise reset groups that have gone on.
+//! 6. **The mirror is deleted last.** Until then, a repeated restore knows its checkpoint and its topics.
 
 mod groups;
 mod obstacles;
@@ -20,6 +34,7 @@ use milena_mirror::protocol::Command;
 use milena_mirror::{Login, Mirror, MirrorReport, Options, Phase, Source};
 use milena_mirror_client::control;
 use milena_mirror_client::groups::ranges;
+use milena_probe::always;
 use milena_runtime::BoxFuture;
 
 use self::patience::patiently;
@@ -94,6 +109,12 @@ pub fn restore<'a>(
             })
             .await?;
             let report = patiently(target, &|| Box::pin(create_topics(target, plan))).await?;
+            for name in plan.topics.keys() {
+                always!(
+                    report.topics.contains_key(name.as_str()),
+                    "rule 1: {name} is a copy of this restore"
+                );
+            }
             patiently(target, &|| {
                 Box::pin(topics::configure(target, plan, Protection::Later))
             })
@@ -176,6 +197,11 @@ async fn create_topics(target: &Client, plan: &Plan) -> Result<MirrorReport> {
 
 async fn commit_groups(target: &Client, plan: &Plan) -> Result<()> {
     let report = describe(target, plan).await?;
+
+    // A restore can take hours, in which another command may have opened the topics (rule 5).
+    if report.mirror.phase != Phase::Restoring {
+        return refuse("another command has ended the restore, so the groups keep their offsets");
+    }
     if let Some(shortfall) = first_shortfall(plan, &report) {
         return unavailable(shortfall);
     }

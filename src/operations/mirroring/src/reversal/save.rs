@@ -178,3 +178,71 @@ fn saved_record(tail: &Tail, record: Record, stable: Offset) -> ProducerRecord {
         headers,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use milena_client::ClientConfig;
+    use milena_config::{ServerConfig, parse_properties};
+    use milena_runtime::Runtime;
+    use milena_types::TopicName;
+    use milena_world::{World, double_run, start};
+
+    use super::*;
+
+    const NODE: &str = "process.roles=broker,controller\nnode.id=1\nlog.dirs=data\n\
+                        listeners=PLAINTEXT://old:9092,CONTROLLER://old:9093\n\
+                        advertised.listeners=PLAINTEXT://old:9092\n";
+
+    #[test]
+    fn saving_fails_if_no_fetch_reaches_the_end_of_the_tail() {
+        let result = double_run(0, 5 * STALL_TIMEOUT, |world: World| async move {
+            let node = world.node("old");
+            node.disk("data");
+            node.boot(start(|runtime: Runtime| async move {
+                let settings = parse_properties(NODE, "the test").unwrap();
+                let (config, _) = ServerConfig::new(settings).unwrap();
+                let node = milena_node::Node::start(&runtime, config).await.unwrap();
+                panic!("the node failed: {}", node.failed().await);
+            }));
+            world.sleep(Duration::from_secs(10)).await;
+
+            let operator = world.node("operator");
+            operator.boot_idle();
+            let message = operator.run(save_from_empty_log).await.unwrap();
+            assert_eq!(
+                message,
+                "t-0 cannot be read from offset 0, so it keeps its tail"
+            );
+        });
+        result
+            .unwrap_or_else(|diverged| panic!("{diverged}"))
+            .expect();
+    }
+
+    /// The log is shorter than its leader has reported, as after an unclean election.
+    async fn save_from_empty_log(runtime: Runtime) -> String {
+        let address = "old:9092".parse().unwrap();
+        let client = Client::new(&runtime, vec![address], ClientConfig::default());
+        client
+            .create_topics(&[NewTopic::new("t", 1, 1)])
+            .await
+            .unwrap();
+        runtime.sleep(Duration::from_secs(1)).await;
+
+        let tail = Tail {
+            topic: TopicName::new("t").unwrap(),
+            saved_in: TopicName::new("saved").unwrap(),
+            replaced_because: None,
+        };
+        let partition = TopicPartition {
+            topic: tail.topic.clone(),
+            partition: PartitionIndex(0),
+        };
+        let producer = Producer::new(&client, ProducerConfig::default());
+        let range = Offset(0)..Offset(1);
+        let saved = save_range(&client, &producer, &tail, &partition, range, &say).await;
+        saved.unwrap_err().to_string()
+    }
+
+    fn say(_: &str) {}
+}
