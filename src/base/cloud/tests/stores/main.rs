@@ -1,5 +1,7 @@
 //! Object stores: a real directory, and the three clouds against a mock on loopback. Every store
-//! gets explicit keys, since `object_store` would otherwise ask the cloud's metadata address.
+//! here gets explicit keys, since `object_store` would otherwise ask the cloud's metadata address.
+
+mod options;
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
@@ -265,7 +267,7 @@ fn a_write_has_the_checksum_and_the_condition_that_its_bucket_demands() {
     assert_eq!(Vec::from_iter(statuses.try_iter()), [403, 400, 200, 200]);
 }
 
-/// Starts a server that answers by the head of a request. Returns its endpoint, and those heads.
+/// Starts a server that answers by the head of a request. Returns its endpoint, and the requests.
 fn recorder(answer: fn(&str) -> (u16, String)) -> (String, Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let endpoint = format!("http://{}", listener.local_addr().unwrap());
@@ -279,9 +281,11 @@ fn recorder(answer: fn(&str) -> (u16, String)) -> (String, Receiver<String>) {
                 .lines()
                 .find_map(|line| line.strip_prefix("content-length: "));
             let length: usize = length.unwrap_or("0").parse().unwrap();
-            reader.read_exact(&mut vec![0; length]).unwrap();
+            let mut content = vec![0; length];
+            reader.read_exact(&mut content).unwrap();
 
             let (status, body) = answer(&head);
+            head.push_str(&String::from_utf8_lossy(&content));
             sender.send(head).unwrap();
             let _ = write!(
                 stream,
@@ -290,86 +294,6 @@ fn recorder(answer: fn(&str) -> (u16, String)) -> (String, Receiver<String>) {
         }
     });
     (endpoint, heads)
-}
-
-/// A bucket of S3 with dummy keys, all of whose addresses are `endpoint`, and `more` options.
-fn s3_with(host: &Host, endpoint: &str, more: &str) -> StoreResult<Arc<dyn ObjectStore>> {
-    let more = more.replace("ENDPOINT", endpoint);
-    let mut options = vec![
-        ("aws_endpoint", endpoint),
-        ("aws_endpoint_url_sts", endpoint),
-        ("aws_metadata_endpoint", endpoint),
-        ("aws_access_key_id", "milena"),
-        ("aws_secret_access_key", SECRET),
-    ];
-    options.extend(more.split(' ').filter_map(|pair| pair.split_once('=')));
-    open(host, "s3://bucket/prefix", &options)
-}
-
-#[test]
-fn an_option_of_s3_shows_in_the_request_or_is_refused_by_name() {
-    let host = host();
-    let (endpoint, heads) = recorder(|_| (200, String::new()));
-
-    for (options, expected) in [
-        ("bucket=bucket", "PUT /bucket/prefix/key "),
-        ("region=north", "/north/s3/aws4_request"),
-        ("token=dummy", "x-amz-security-token: dummy"),
-        ("unsigned_payload=true", "UNSIGNED-PAYLOAD"),
-        ("checksum_algorithm=sha256", "x-amz-checksum-sha256: "),
-        ("request_payer=true", "x-amz-request-payer: requester"),
-        ("server_side_encryption=AES256", "encryption: AES256"),
-        (
-            "server_side_encryption=aws:kms sse_kms_key_id=dummy",
-            "kms-key-id: dummy",
-        ),
-        (
-            "server_side_encryption=aws:kms sse_bucket_key_enabled=true",
-            "bucket-key-enabled: true",
-        ),
-        (
-            "server_side_encryption=sse-c sse_customer_key_base64=QUFB",
-            "customer-key: QUFB",
-        ),
-        (
-            "virtual_hosted_style_request=true aws_endpoint=ENDPOINT/bucket",
-            "PUT /bucket/prefix/key ",
-        ),
-        ("default_content_type=a/b", "content-type: a/b"),
-        ("user_agent=tester", "user-agent: tester"),
-        ("proxy_url=ENDPOINT", "PUT http://127.0.0.1:"),
-    ] {
-        let store = s3_with(&host, &endpoint, options).unwrap();
-        host.block_on(store.put("key", Bytes::from("a"))).unwrap();
-        let head = heads.try_recv().unwrap();
-        assert!(head.contains(expected), "{options}: {head}");
-    }
-
-    for options in [
-        "aws_bucket=other",
-        "aws_endpoint_url_s3=ENDPOINT/other",
-        "aws_virtual_hosted_style_request=true",
-        "aws_use_dualstack_endpoint=true",
-        "aws_sse_kms_key_id=dummy",
-        "aws_sse_kms_key_id=dummy server_side_encryption=AES256",
-        "aws_sse_bucket_key_enabled=true",
-        "aws_sse_customer_key_base64=QUFB",
-        "aws_sse_customer_key_base64=QUFB server_side_encryption=aws:kms",
-        "aws_skip_signature=true",
-        "aws_role_arn=dummy",
-        "aws_role_session_name=dummy",
-        "aws_web_identity_token_file=dummy",
-        "aws_container_credentials_full_uri=ENDPOINT",
-        "aws_container_authorization_token_file=dummy",
-        "allow_http=false",
-        "proxy_ca_certificate=dummy",
-        "proxy_excludes=dummy",
-    ] {
-        let error = s3_with(&host, &endpoint, options).err().expect(options);
-        let (name, _) = options.split_once('=').unwrap();
-        assert_eq!(error.kind, StoreErrorKind::Invalid, "{error}");
-        assert!(error.message.contains(&format!("`{name}`")), "{error}");
-    }
 }
 
 #[test]
@@ -385,7 +309,7 @@ fn an_upload_in_parts_ends_with_the_condition_that_its_bucket_demands() {
         )
     });
     let host = host();
-    let store = s3_with(&host, &endpoint, "").unwrap();
+    let [store, ..] = clouds(&host, &endpoint);
 
     for expected in [vec![false, false, false, true], vec![false, false, true]] {
         host.block_on(async {
