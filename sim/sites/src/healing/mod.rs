@@ -280,7 +280,7 @@ impl Story<'_> {
         if let Err(problem) = drain::run(client, &self.person, self.lost.get(), pace).await {
             // A command that cannot reach the cluster leaves its throttle behind.
             balance::cancel(client, &self.person).await?;
-            return Err(problem);
+            return Err(problem.into());
         }
 
         let left = self.audit.state().replicas_on(self.lost);

@@ -6,7 +6,7 @@ use milena_client::{Client, ClientError, Configured};
 use milena_maintenance::Broker;
 use milena_types::NodeId;
 
-use crate::operator::Problem;
+use crate::error::Error;
 
 /// The log directories of a broker that get no new partitions (KIP-1066).
 pub const CORDONED: &str = "cordoned.log.dirs";
@@ -22,18 +22,15 @@ pub struct Brokers {
 }
 
 /// Asks the cluster and each running broker.
-pub async fn survey(client: &Client) -> Result<Brokers, Problem> {
-    let registered = client
-        .registered_brokers()
-        .await
-        .map_err(|error| error.to_string())?;
+pub async fn survey(client: &Client) -> Result<Brokers, Error> {
+    let registered = client.registered_brokers().await?;
 
     let mut all = Vec::new();
     let mut cordoned = BTreeSet::new();
     for broker in registered {
         if !broker.is_fenced {
             let is_cordoned = is_cordoned(client, broker.id).await;
-            if is_cordoned.map_err(|error| format!("broker {}: {error}", broker.id))? {
+            if is_cordoned.map_err(|error| Error::at_broker(broker.id, error))? {
                 cordoned.insert(broker.id);
             }
         }

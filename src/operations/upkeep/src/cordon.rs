@@ -12,8 +12,9 @@ use milena_wire::Str;
 use milena_wire::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 
 use super::brokers::{ALL, Brokers, CORDONED};
+use crate::error::Error;
 use crate::moves::POLL_INTERVAL;
-use crate::operator::{Operator, Problem};
+use crate::operator::Operator;
 use crate::request::{ask_any, metadata_version};
 
 /// How long the controller may take to learn of a cordon.
@@ -27,7 +28,7 @@ pub async fn set(
     operator: &dyn Operator,
     brokers: &Brokers,
     broker: NodeId,
-) -> Result<(), Problem> {
+) -> Result<(), Error> {
     let obstacle = obstacle(client, broker).await?;
 
     let cordon = ConfigChange::Set(CORDONED.to_owned(), ALL.to_owned());
@@ -38,7 +39,7 @@ pub async fn set(
             controller_knows(client, operator, usable.count(), obstacle.is_none()).await
         }
         Err(error) if obstacle.is_some() && error.code().is_some_and(is_unsupported) => false,
-        Err(error) => return Err(error.to_string()),
+        Err(error) => return Err(Error::Client(error)),
     };
 
     if is_cordoned {
@@ -50,10 +51,10 @@ pub async fn set(
     }
 
     let Some(obstacle) = obstacle else {
-        return Err(format!(
+        return Err(Error::NotReady(format!(
             "after {CORDON_MAX:?}, the controller still places new replicas on broker {broker}, so \
              nothing was moved: check that the broker runs"
-        ));
+        )));
     };
     operator.warn(&format!(
         "broker {broker} cannot be cordoned, because {obstacle}. It may get partitions again until \
@@ -63,24 +64,21 @@ pub async fn set(
 }
 
 /// Removes the cordon of `broker`.
-pub async fn lift(client: &Client, broker: NodeId) -> Result<(), Problem> {
+pub async fn lift(client: &Client, broker: NodeId) -> Result<(), Error> {
     let lifted = ConfigChange::Unset(CORDONED.to_owned());
     client
         .alter(Configured::Broker(broker), &[lifted])
         .await
-        .map_err(|error| error.to_string())
+        .map_err(Error::from)
 }
 
 /// Why no heartbeat of `broker` will report a cordon, if none will.
-async fn obstacle(client: &Client, broker: NodeId) -> Result<Option<&'static str>, Problem> {
+async fn obstacle(client: &Client, broker: NodeId) -> Result<Option<&'static str>, Error> {
     if metadata_version(client).await? < CORDONED_SINCE {
         return Ok(Some("metadata.version is older than 4.3"));
     }
 
-    let running = client
-        .describe_cluster()
-        .await
-        .map_err(|error| error.to_string())?;
+    let running = client.describe_cluster().await?;
     Ok((!running.brokers.contains_key(&broker)).then_some("it is not running"))
 }
 

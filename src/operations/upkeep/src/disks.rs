@@ -10,47 +10,48 @@ use milena_wire::messages::alter_replica_log_dirs_request::{
 use milena_wire::messages::describe_log_dirs_request::DescribeLogDirsRequest;
 use milena_wire::{Request, Str};
 
+use crate::error::Error;
 use crate::moves::POLL_INTERVAL;
-use crate::operator::{Operator, Problem};
+use crate::operator::Operator;
 use crate::request::check;
 
 /// How often in a row the broker may show no copy before the moves count as cancelled.
 const IDLE_LOOKS_MAX: u32 = 20;
 
 /// The log directories of `broker`, with all replicas.
-pub async fn list(client: &Client, broker: NodeId) -> Result<Vec<LogDir>, Problem> {
+pub async fn list(client: &Client, broker: NodeId) -> Result<Vec<LogDir>, Error> {
     let listed = client.log_dirs(broker, None).await;
-    listed.map_err(|error| format!("broker {broker}: {error}"))
+    listed.map_err(|error| Error::at_broker(broker, error))
 }
 
 /// The directory at `path` among those of a broker.
-pub fn find<'a>(directories: &'a [LogDir], path: &str) -> Result<&'a LogDir, Problem> {
+pub fn find<'a>(directories: &'a [LogDir], path: &str) -> Result<&'a LogDir, Error> {
     let wanted = path.trim_end_matches('/');
     let found = directories
         .iter()
         .find(|directory| directory.path.trim_end_matches('/') == wanted);
     found.ok_or_else(|| {
         let paths = Vec::from_iter(directories.iter().map(|directory| directory.path.as_str()));
-        format!(
+        Error::Refused(format!(
             "the broker has no log directory {path}, only {}",
             paths.join(", ")
-        )
+        ))
     })
 }
 
 /// Checks that `target` can take replicas of so many `bytes`.
-pub fn check_target(target: &LogDir, bytes: u64) -> Result<(), Problem> {
+pub fn check_target(target: &LogDir, bytes: u64) -> Result<(), Error> {
     let path = &target.path;
     if !target.is_online {
-        return Err(format!("{path} is offline"));
+        return Err(Error::Refused(format!("{path} is offline")));
     }
     if target.is_cordoned {
-        return Err(format!("{path} is in cordoned.log.dirs"));
+        return Err(Error::Refused(format!("{path} is in cordoned.log.dirs")));
     }
     match target.usable_bytes {
-        Some(free) if free < bytes => Err(format!(
+        Some(free) if free < bytes => Err(Error::Refused(format!(
             "the replicas have {bytes} bytes, and {path} has {free} free"
-        )),
+        ))),
         _ => Ok(()),
     }
 }
@@ -61,7 +62,7 @@ pub async fn begin(
     broker: NodeId,
     partitions: &BTreeSet<TopicPartition>,
     path: &str,
-) -> Result<(), Problem> {
+) -> Result<(), Error> {
     let partitions = Vec::from_iter(partitions);
     let mut topics = Vec::new();
     for of_topic in partitions.chunk_by(|left, right| left.topic == right.topic) {
@@ -93,11 +94,11 @@ pub async fn begin(
         }
     }
     match refused.first() {
-        Some(first) => Err(format!(
+        Some(first) => Err(Error::Refused(format!(
             "{} of {} moves were refused, such as {first}",
             refused.len(),
             partitions.len()
-        )),
+        ))),
         None => Ok(()),
     }
 }
@@ -109,7 +110,7 @@ pub async fn until_arrived(
     broker: NodeId,
     partitions: &BTreeSet<TopicPartition>,
     path: &str,
-) -> Result<(), Problem> {
+) -> Result<(), Error> {
     let mut last_arrived = None;
     let mut idle_looks = 0;
     loop {
@@ -136,16 +137,16 @@ pub async fn until_arrived(
             idle_looks += 1;
         }
         if idle_looks > IDLE_LOOKS_MAX {
-            return Err(format!(
+            return Err(Error::Overtaken(format!(
                 "the move of {first} was cancelled: see the log of broker {broker}"
-            ));
+            )));
         }
         client.runtime().sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Whether `broker` copies any replica between its directories. Others may wait for that one.
-async fn is_copying(client: &Client, broker: NodeId) -> Result<bool, Problem> {
+async fn is_copying(client: &Client, broker: NodeId) -> Result<bool, Error> {
     let request = DescribeLogDirsRequest {
         topics: None,
         ..Default::default()
@@ -164,13 +165,7 @@ async fn ask<R: Request>(
     client: &Client,
     broker: NodeId,
     request: &R,
-) -> Result<R::Response, Problem> {
-    let connection = client
-        .connection(broker)
-        .await
-        .map_err(|error| error.to_string())?;
-    connection
-        .call(request)
-        .await
-        .map_err(|error| error.to_string())
+) -> Result<R::Response, Error> {
+    let connection = client.connection(broker).await?;
+    connection.call(request).await.map_err(Error::from)
 }

@@ -7,8 +7,9 @@ use milena_maintenance::{Broker, plan_drain};
 use milena_types::{NodeId, TopicPartition};
 
 use super::{brokers, cordon};
+use crate::error::Error;
 use crate::moves::{POLL_INTERVAL, Pace, at_pace, placed, reassignments, settled};
-use crate::operator::{Operator, Problem};
+use crate::operator::Operator;
 
 /// How often the metadata may show replicas on the broker although nothing moves any more.
 const IDLE_ROUNDS_MAX: u32 = 60;
@@ -19,7 +20,7 @@ pub async fn run(
     operator: &dyn Operator,
     id: i32,
     pace: Pace,
-) -> Result<(), Problem> {
+) -> Result<(), Error> {
     let broker = NodeId(id);
     let registered = brokers::survey(client).await?;
     let is_registered = registered.all.iter().any(|known| known.id == broker);
@@ -27,7 +28,7 @@ pub async fn run(
     // A drain that cannot be done leaves no cordon.
     let first = plan(client, &registered.all, broker).await?;
     if !is_registered && !holds_any(&first.cluster, broker) {
-        return Err(format!("there is no broker {id}"));
+        return Err(Error::Refused(format!("there is no broker {id}")));
     }
 
     cordon::set(client, operator, &registered, broker).await?;
@@ -55,9 +56,9 @@ pub async fn run(
             idle_rounds += 1;
         }
         if idle_rounds > IDLE_ROUNDS_MAX {
-            return Err(format!(
+            return Err(Error::Overtaken(format!(
                 "broker {id} still holds partitions whose moves were cancelled or changed"
-            ));
+            )));
         }
 
         if !moves.is_empty() {
@@ -86,12 +87,9 @@ struct Plan {
     moves: Vec<Move>,
 }
 
-async fn plan(client: &Client, brokers: &[Broker], drained: NodeId) -> Result<Plan, Problem> {
+async fn plan(client: &Client, brokers: &[Broker], drained: NodeId) -> Result<Plan, Error> {
     let under_way = reassignments(client).await?;
-    let cluster = client
-        .list_topics()
-        .await
-        .map_err(|error| error.to_string())?;
+    let cluster = client.list_topics().await?;
 
     Ok(Plan {
         leaving: leaving(&under_way, drained),
@@ -135,7 +133,7 @@ pub fn last_copy_on(cluster: &Cluster, broker: NodeId) -> Option<TopicPartition>
 }
 
 /// The moves that empty the broker `drained`.
-fn away_from(cluster: &Cluster, brokers: &[Broker], drained: NodeId) -> Result<Vec<Move>, Problem> {
+fn away_from(cluster: &Cluster, brokers: &[Broker], drained: NodeId) -> Result<Vec<Move>, Error> {
     // A broker may have failed since the drain began.
     let mut brokers = brokers.to_vec();
     for broker in &mut brokers {
@@ -144,12 +142,12 @@ fn away_from(cluster: &Cluster, brokers: &[Broker], drained: NodeId) -> Result<V
 
     let partitions = placed(cluster, &BTreeMap::new());
     let planned = plan_drain(&brokers, &partitions, drained).map_err(|stuck| {
-        format!(
+        Error::Refused(format!(
             "{} is on {} brokers, and there is no other one: add a broker, or reduce the number of \
              replicas first",
             stuck.partition,
             stuck.replicas.len()
-        )
+        ))
     })?;
 
     let moves = planned.into_iter().map(|planned| Move {
@@ -196,7 +194,7 @@ mod tests {
         }
     }
 
-    fn drain_first(cluster: &Cluster) -> Result<Vec<Move>, Problem> {
+    fn drain_first(cluster: &Cluster) -> Result<Vec<Move>, Error> {
         let brokers = cluster.brokers.keys().map(|&id| Broker {
             id,
             is_open: true,
@@ -222,7 +220,9 @@ mod tests {
 
     #[test]
     fn draining_without_another_broker_is_rejected() {
-        let told = drain_first(&cluster(2, &[&[1, 2]])).unwrap_err();
+        let told = drain_first(&cluster(2, &[&[1, 2]]))
+            .unwrap_err()
+            .to_string();
         assert!(
             told.contains("t-0 is on 2 brokers") && told.contains("add a broker"),
             "{told}"

@@ -7,7 +7,7 @@ use milena_client::Client;
 use milena_wire::Str;
 use milena_wire::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 
-use crate::operator::Problem;
+use crate::error::Error;
 use crate::request::{api_versions, ask_any, check};
 
 /// How a level may change, with Kafka's numbers.
@@ -43,7 +43,7 @@ pub struct Update {
 }
 
 /// All features by name.
-pub async fn list(client: &Client) -> Result<BTreeMap<String, Feature>, Problem> {
+pub async fn list(client: &Client) -> Result<BTreeMap<String, Feature>, Error> {
     let versions = ask_any(client, &api_versions()).await?;
     check(versions.error_code, None)?;
 
@@ -62,11 +62,7 @@ pub async fn list(client: &Client) -> Result<BTreeMap<String, Feature>, Problem>
 }
 
 /// Makes the `updates`, or with `validate_only` lets the controller check them.
-pub async fn update(
-    client: &Client,
-    updates: &[Update],
-    validate_only: bool,
-) -> Result<(), Problem> {
+pub async fn update(client: &Client, updates: &[Update], validate_only: bool) -> Result<(), Error> {
     let keys = updates.iter().map(|update| FeatureUpdateKey {
         feature: Str::copy_from(&update.name),
         max_version_level: update.level,

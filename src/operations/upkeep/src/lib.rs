@@ -7,6 +7,7 @@ pub mod brokers;
 pub mod cordon;
 pub mod disks;
 pub mod drain;
+mod error;
 pub mod features;
 pub mod healing;
 pub mod moves;
@@ -16,4 +17,5 @@ pub mod request;
 pub mod roll;
 mod throttle;
 
+pub use error::Error;
 pub use operator::{Operator, Problem};

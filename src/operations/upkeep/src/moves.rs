@@ -8,7 +8,8 @@ use milena_maintenance::{Placed, PlannedMove};
 use milena_runtime::select;
 use milena_types::{NodeId, TopicPartition};
 
-use crate::operator::{Operator, Problem};
+use crate::error::Error;
+use crate::operator::Operator;
 use crate::throttle::{self, Throttle};
 
 /// The interval for checking whether moves are complete.
@@ -34,11 +35,8 @@ impl Pace {
 }
 
 /// All moves in progress.
-pub async fn reassignments(client: &Client) -> Result<Vec<Reassignment>, Problem> {
-    client
-        .reassignments()
-        .await
-        .map_err(|error| error.to_string())
+pub async fn reassignments(client: &Client) -> Result<Vec<Reassignment>, Error> {
+    client.reassignments().await.map_err(Error::from)
 }
 
 /// Runs the moves, with a throttle if one is requested, which is removed in any case.
@@ -48,7 +46,7 @@ pub async fn at_pace(
     cluster: &Cluster,
     moves: Vec<Move>,
     pace: Pace,
-) -> Result<(), Problem> {
+) -> Result<(), Error> {
     let leaderless = moves.iter().find(|sent| {
         let known = partition_in(cluster, &sent.partition);
         sent.to.is_some() && known.is_some_and(|known| known.leader == NodeId::NONE)
@@ -67,7 +65,7 @@ pub async fn at_pace(
         return Err(known.conflict());
     }
 
-    let interruption = operator.interruption()?;
+    let interruption = operator.interruption().map_err(Error::Operator)?;
 
     let mut planned = Vec::new();
     for Move { partition, to } in &moves {
@@ -87,7 +85,7 @@ pub async fn at_pace(
     };
     let done = select! {
         done = throttle::while_in_use(client, work) => done,
-        () = interruption => Err("interrupted: the moves continue without a throttle".to_owned()),
+        () = interruption => Err(Error::ThrottleInterrupted),
     };
 
     // Remove the throttle even after an error, and report the first error.
@@ -129,7 +127,7 @@ pub fn placed(cluster: &Cluster, sizes: &BTreeMap<TopicPartition, u64>) -> Vec<P
 }
 
 /// Starts or cancels `moves`. Returns the error of each one that was refused.
-pub async fn reassign(client: &Client, moves: &[Move]) -> Result<Vec<ClientError>, Problem> {
+pub async fn reassign(client: &Client, moves: &[Move]) -> Result<Vec<ClientError>, Error> {
     Ok(submit(client, moves).await?.into_values().collect())
 }
 
@@ -137,13 +135,10 @@ pub async fn reassign(client: &Client, moves: &[Move]) -> Result<Vec<ClientError
 async fn submit(
     client: &Client,
     moves: &[Move],
-) -> Result<BTreeMap<TopicPartition, ClientError>, Problem> {
+) -> Result<BTreeMap<TopicPartition, ClientError>, Error> {
     let mut errors = BTreeMap::new();
     for moves in moves.chunks(PARTITIONS_PER_REQUEST) {
-        let refused = client
-            .reassign(moves)
-            .await
-            .map_err(|error| error.to_string())?;
+        let refused = client.reassign(moves).await?;
         errors.extend(refused);
     }
     Ok(errors)
@@ -165,15 +160,9 @@ pub fn led_by_others(cluster: &Cluster, includes: impl Fn(NodeId) -> bool) -> Ve
 }
 
 /// Lets the preferred replicas lead `partitions`.
-pub async fn elect_preferred(
-    client: &Client,
-    partitions: &[TopicPartition],
-) -> Result<(), Problem> {
+pub async fn elect_preferred(client: &Client, partitions: &[TopicPartition]) -> Result<(), Error> {
     for partitions in partitions.chunks(PARTITIONS_PER_REQUEST) {
-        client
-            .elect_leaders(Some(partitions), false)
-            .await
-            .map_err(|error| error.to_string())?;
+        client.elect_leaders(Some(partitions), false).await?;
     }
     Ok(())
 }
@@ -183,7 +172,7 @@ async fn begin(
     operator: &dyn Operator,
     moves: Vec<Move>,
     pace: Pace,
-) -> Result<(), Problem> {
+) -> Result<(), Error> {
     let refused = submit(client, &moves).await?;
     let accepted: BTreeSet<&TopicPartition> = moves
         .iter()
@@ -199,13 +188,17 @@ async fn begin(
             String::new()
         };
         if begun == 0 || pace.throttle.is_none() {
-            return Err(format!("{first}{others}; {begun} are on their way"));
+            return Err(Error::Refused(format!(
+                "{first}{others}; {begun} are on their way"
+            )));
         }
 
         // The throttle ends with this command, and the accepted moves still need it.
         operator.warn(&format!("{first}{others}; waiting for the other moves"));
         await_arrival(client, operator, &accepted).await?;
-        return Err(format!("{first}{others}; {begun} have arrived"));
+        return Err(Error::Refused(format!(
+            "{first}{others}; {begun} have arrived"
+        )));
     }
 
     if begun > 0 && moves.iter().all(|sent| sent.to.is_none()) {
@@ -225,7 +218,7 @@ async fn await_arrival(
     client: &Client,
     operator: &dyn Operator,
     moved: &BTreeSet<&TopicPartition>,
-) -> Result<(), Problem> {
+) -> Result<(), Error> {
     let begun = moved.len();
     let mut last_printed = None;
     loop {

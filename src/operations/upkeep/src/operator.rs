@@ -2,7 +2,7 @@
 
 use milena_runtime::BoxFuture;
 
-/// Why a procedure has failed, in one sentence for its operator.
+/// Why the operator cannot do its part of a procedure, in one sentence.
 pub type Problem = String;
 
 /// Hears what a procedure does, and can interrupt it.

@@ -9,7 +9,7 @@ use milena_wire::messages::describe_quorum_response::{
     DescribeQuorumResponse, PartitionData as Quorum,
 };
 
-use crate::operator::Problem;
+use crate::error::Error;
 use crate::request::check;
 
 /// The timeout for the state of the quorum.
@@ -21,12 +21,14 @@ const NO_LEADER: &str = "no leader of the controllers' quorum answers: more than
     broker or of the leading controller";
 
 /// The whole answer, and its part about the metadata log.
-pub async fn describe(client: &Client) -> Result<(DescribeQuorumResponse, Quorum), Problem> {
+pub async fn describe(client: &Client) -> Result<(DescribeQuorumResponse, Quorum), Error> {
     let asking = client.describe_quorum();
     let Ok(response) = client.runtime().timeout(STATUS_MAX, asking).await else {
-        return Err(format!("{NO_LEADER} (no answer within {STATUS_MAX:?})"));
+        return Err(Error::NotReady(format!(
+            "{NO_LEADER} (no answer within {STATUS_MAX:?})"
+        )));
     };
-    let response = response.map_err(|error| error.to_string())?;
+    let response = response?;
     if response.error_code == ErrorCode::ClusterAuthorizationFailed.code() {
         check(response.error_code, response.error_message.as_ref())?;
     }
@@ -36,7 +38,7 @@ pub async fn describe(client: &Client) -> Result<(DescribeQuorumResponse, Quorum
         .first()
         .and_then(|topic| topic.partitions.first())
         .cloned()
-        .ok_or("the answer does not contain the metadata log")?;
+        .ok_or(Error::NoMetadataLog)?;
     let message = match ErrorCode::from_wire(quorum.error_code) {
         Some(ErrorCode::NotLeaderOrFollower | ErrorCode::RequestTimedOut) => {
             Some(Str::from(NO_LEADER))

@@ -6,18 +6,12 @@ use milena_types::ErrorCode;
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 use milena_wire::{Request, Str};
 
-use crate::operator::Problem;
+use crate::error::Error;
 
 /// Sends `request` once, to any node.
-pub async fn ask_any<R: Request>(client: &Client, request: &R) -> Result<R::Response, Problem> {
-    let connection = client
-        .any_connection()
-        .await
-        .map_err(|error| error.to_string())?;
-    connection
-        .call(request)
-        .await
-        .map_err(|error| error.to_string())
+pub async fn ask_any<R: Request>(client: &Client, request: &R) -> Result<R::Response, Error> {
+    let connection = client.any_connection().await?;
+    connection.call(request).await.map_err(Error::from)
 }
 
 /// The question for a node's versions and features.
@@ -30,7 +24,7 @@ pub fn api_versions() -> ApiVersionsRequest {
 }
 
 /// The cluster's level of `metadata.version`; 0 if it has none.
-pub async fn metadata_version(client: &Client) -> Result<i16, Problem> {
+pub async fn metadata_version(client: &Client) -> Result<i16, Error> {
     let versions = ask_any(client, &api_versions()).await?;
     check(versions.error_code, None)?;
 
@@ -40,7 +34,7 @@ pub async fn metadata_version(client: &Client) -> Result<i16, Problem> {
 }
 
 /// Turns the error code of a response into an error.
-pub fn check(code: i16, message: Option<&Str>) -> Result<(), Problem> {
+pub fn check(code: i16, message: Option<&Str>) -> Result<(), Error> {
     if code == ErrorCode::None.code() {
         return Ok(());
     }
@@ -49,8 +43,9 @@ pub fn check(code: i16, message: Option<&Str>) -> Result<(), Problem> {
         Some(known) => known.name().to_owned(),
         None => code.to_string(),
     };
-    match message {
-        Some(message) if !message.is_empty() => Err(format!("{message} ({name})")),
-        _ => Err(name),
-    }
+    let text = match message {
+        Some(message) if !message.is_empty() => format!("{message} ({name})"),
+        _ => name,
+    };
+    Err(Error::Answer { code, text })
 }

@@ -7,7 +7,7 @@ use milena_client::{Client, ClientConfig, HostPort};
 use milena_runtime::{BoxFuture, Shared, select};
 use milena_upkeep::balance::{self, Progress, Proposal, Watcher};
 use milena_upkeep::roll::{self, Node, Restarter};
-use milena_upkeep::{Operator, Problem};
+use milena_upkeep::{Error, Operator, Problem};
 
 use crate::cluster::Cluster;
 use crate::fault::{Chance, Family, Kind, Outage, Target, kind};
@@ -107,7 +107,7 @@ impl Session {
     }
 
     /// Repeats `command` until it succeeds. It is killed when the time for faults is over.
-    async fn repeat<Run: Future<Output = Result<(), Problem>>>(&self, command: impl Fn() -> Run) {
+    async fn repeat<Run: Future<Output = Result<(), Error>>>(&self, command: impl Fn() -> Run) {
         let world = &self.cluster.world;
         let over = async {
             while !self.is_over() {
@@ -116,7 +116,7 @@ impl Session {
         };
         let attempts = async {
             while let Err(problem) = command().await {
-                self.warn(&problem);
+                self.warn(&problem.to_string());
                 world.sleep(RETRY_DELAY).await;
             }
         };

@@ -56,7 +56,7 @@ pub async fn send(
         let to = brokers.map(|brokers| rotated(brokers, partition.partition));
         moves.push(Move { partition, to });
     }
-    at_pace(client, &Terminal(host), &cluster, moves, pace.into()).await
+    Ok(at_pace(client, &Terminal(host), &cluster, moves, pace.into()).await?)
 }
 
 /// `brokers` in the order for the partition `index`.

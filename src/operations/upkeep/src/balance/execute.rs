@@ -11,8 +11,8 @@ use milena_types::{ErrorCode, NodeId, TopicPartition};
 
 use super::watcher::{Progress, Watcher};
 use crate::brokers;
+use crate::error::Error;
 use crate::moves::{self, POLL_INTERVAL, partition_in, reassignments};
-use crate::operator::Problem;
 use crate::throttle::Throttle;
 
 /// The most partitions that move at once. Each has a replica too many until it arrives, and an entry
@@ -30,7 +30,7 @@ pub async fn run(
     planned: Vec<PlannedMove>,
     rate: Option<u64>,
     watcher: &dyn Watcher,
-) -> Result<(), Problem> {
+) -> Result<(), Error> {
     let all = earlier.iter().chain(&planned);
     let mut progress = Progress {
         moved: 0,
@@ -69,13 +69,15 @@ fn copied_bytes<'a>(moves: impl IntoIterator<Item = &'a PlannedMove>) -> u64 {
 
 /// Checks that nobody has moved the partitions of `batch` since the plan. Their planned moves would
 /// undo that, and could bring replicas back to a broker that was drained.
-async fn check_unchanged(client: &Client, batch: &[PlannedMove]) -> Result<(), Problem> {
+async fn check_unchanged(client: &Client, batch: &[PlannedMove]) -> Result<(), Error> {
     until_metadata(client, |cluster| async move {
         for planned in batch {
             let info = partition_in(&cluster, &planned.partition);
             if info.is_some_and(|info| info.replicas != planned.from) {
                 let partition = &planned.partition;
-                return Err(format!("{partition} was moved after the plan was made"));
+                return Err(Error::Overtaken(format!(
+                    "{partition} was moved after the plan was made"
+                )));
             }
         }
         Ok(())
@@ -84,25 +86,25 @@ async fn check_unchanged(client: &Client, batch: &[PlannedMove]) -> Result<(), P
 }
 
 /// A balance can take hours, in which a broker may fail or be drained.
-pub async fn check_receivers(client: &Client, batch: &[PlannedMove]) -> Result<(), Problem> {
+pub async fn check_receivers(client: &Client, batch: &[PlannedMove]) -> Result<(), Error> {
     let open = open_brokers(client).await?;
     let mut receivers = batch.iter().flat_map(PlannedMove::added);
     match receivers.find(|id| !open.contains(id)) {
-        Some(id) => Err(format!(
+        Some(id) => Err(Error::Refused(format!(
             "broker {id} should get replicas, but it is down or cordoned"
-        )),
+        ))),
         None => Ok(()),
     }
 }
 
-async fn open_brokers(client: &Client) -> Result<BTreeSet<NodeId>, Problem> {
+async fn open_brokers(client: &Client) -> Result<BTreeSet<NodeId>, Error> {
     let all = brokers::survey(client).await?.all;
     let open = all.iter().filter(|broker| broker.is_open);
     Ok(open.map(|broker| broker.id).collect())
 }
 
 /// Starts the moves. That changes nothing for one in progress, and skips one of a deleted topic.
-async fn begin(client: &Client, batch: &[PlannedMove]) -> Result<(), Problem> {
+async fn begin(client: &Client, batch: &[PlannedMove]) -> Result<(), Error> {
     let requests = batch.iter().map(|planned| Move {
         partition: planned.partition.clone(),
         to: Some(planned.to.clone()),
@@ -111,7 +113,7 @@ async fn begin(client: &Client, batch: &[PlannedMove]) -> Result<(), Problem> {
 
     let deleted = Some(ErrorCode::UnknownTopicOrPartition);
     match refused.iter().find(|error| error.code() != deleted) {
-        Some(error) => Err(error.to_string()),
+        Some(error) => Err(Error::Client(error.clone())),
         None => Ok(()),
     }
 }
@@ -122,7 +124,7 @@ async fn until_arrived(
     batch: &[PlannedMove],
     before: Progress,
     watcher: &dyn Watcher,
-) -> Result<(), Problem> {
+) -> Result<(), Error> {
     let runtime = client.runtime();
     let mut last_report = None;
     loop {
@@ -181,13 +183,15 @@ async fn copied_so_far(client: &Client, moves: &[&PlannedMove]) -> u64 {
 
 /// Waits until the partitions of `batch` are where they should be. A move also ends when it is
 /// cancelled, and then this run must not go on.
-async fn until_shown(client: &Client, batch: &[PlannedMove]) -> Result<(), Problem> {
+async fn until_shown(client: &Client, batch: &[PlannedMove]) -> Result<(), Error> {
     until_metadata(client, |cluster| async move {
         for planned in batch {
             let info = partition_in(&cluster, &planned.partition);
             if info.is_some_and(|info| info.replicas != planned.to) {
                 let partition = &planned.partition;
-                return Err(format!("the move of {partition} was cancelled or changed"));
+                return Err(Error::Overtaken(format!(
+                    "the move of {partition} was cancelled or changed"
+                )));
             }
         }
         Ok(())
@@ -195,7 +199,7 @@ async fn until_shown(client: &Client, batch: &[PlannedMove]) -> Result<(), Probl
     .await
 }
 
-async fn restore_leaders(client: &Client) -> Result<(), Problem> {
+async fn restore_leaders(client: &Client) -> Result<(), Error> {
     let open = &open_brokers(client).await?;
     until_metadata(client, |cluster| async move {
         let partitions = moves::led_by_others(&cluster, |id| open.contains(&id));
@@ -204,23 +208,22 @@ async fn restore_leaders(client: &Client) -> Result<(), Problem> {
         };
 
         moves::elect_preferred(client, &partitions).await?;
-        Err(format!("the preferred replica of {first} does not lead it"))
+        Err(Error::NotReady(format!(
+            "the preferred replica of {first} does not lead it"
+        )))
     })
     .await
 }
 
 /// Repeats `check` with fresh metadata until it passes, or fails with its last objection.
-async fn until_metadata<Checked: Future<Output = Result<(), Problem>>>(
+async fn until_metadata<Checked: Future<Output = Result<(), Error>>>(
     client: &Client,
     check: impl Fn(Cluster) -> Checked,
-) -> Result<(), Problem> {
+) -> Result<(), Error> {
     let runtime = client.runtime();
     let deadline = runtime.clock.now().after(METADATA_MAX);
     loop {
-        let cluster = client
-            .list_topics()
-            .await
-            .map_err(|error| error.to_string())?;
+        let cluster = client.list_topics().await?;
         let checked = check(cluster).await;
         if checked.is_ok() || runtime.clock.now() >= deadline {
             return checked;

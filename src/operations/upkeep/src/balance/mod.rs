@@ -12,8 +12,9 @@ use milena_types::{ErrorCode, NodeId, TopicPartition};
 
 pub use self::watcher::{Progress, Proposal, Watcher};
 use crate::brokers::{self, Brokers};
+use crate::error::Error;
 use crate::moves::{self, led_by_others, placed, reassignments, settled};
-use crate::operator::{Operator, Problem};
+use crate::operator::Operator;
 use crate::{healing, throttle};
 
 /// The bytes per second if neither `--throttle` nor the cluster has a rate.
@@ -24,13 +25,10 @@ const HOW_TO_GO_ON: &str = "moves that have begun go on under their throttle. Co
     cluster balance --execute, or use --cancel; both remove the throttle";
 
 /// Plans a balance, and changes nothing.
-pub async fn propose(client: &Client) -> Result<Proposal, Problem> {
+pub async fn propose(client: &Client) -> Result<Proposal, Error> {
     let brokers = brokers::survey(client).await?;
     let under_way = reassignments(client).await?;
-    let cluster = client
-        .list_topics()
-        .await
-        .map_err(|error| error.to_string())?;
+    let cluster = client.list_topics().await?;
 
     // The plan starts where the moves in progress end.
     let sizes = sizes(client, &cluster).await?;
@@ -59,14 +57,14 @@ pub fn run<'a>(
     operator: &'a dyn Operator,
     watcher: &'a dyn Watcher,
     rate: Option<u64>,
-) -> BoxFuture<'a, Result<(), Problem>> {
+) -> BoxFuture<'a, Result<(), Error>> {
     Box::pin(async move {
         if throttle::is_in_use(client).await? {
-            return Err(
+            return Err(Error::Refused(
                 "another command is moving partitions under its throttle: wait until it has \
                 ended, or stop it"
                     .to_owned(),
-            );
+            ));
         }
 
         let mut proposal = propose(client).await?;
@@ -75,9 +73,9 @@ pub fn run<'a>(
         // This comes first, so that a refusal leaves the moves in progress under their throttle.
         execute::check_receivers(client, &proposal.under_way)
             .await
-            .map_err(|problem| format!("{problem}; {HOW_TO_GO_ON}"))?;
+            .map_err(|error| error.with_advice(HOW_TO_GO_ON))?;
 
-        let interruption = operator.interruption()?;
+        let interruption = operator.interruption().map_err(Error::Operator)?;
         let rate = take_over_throttle(client, operator, rate).await?;
 
         let work = execute::run(
@@ -89,15 +87,15 @@ pub fn run<'a>(
         );
         let done = select! {
             done = throttle::while_in_use(client, work) => done,
-            () = interruption => Err("interrupted".to_owned()),
+            () = interruption => Err(Error::Interrupted),
         };
-        done.map_err(|problem| format!("{problem}; {HOW_TO_GO_ON}"))
+        done.map_err(|error| error.with_advice(HOW_TO_GO_ON))
     })
 }
 
 /// Cancels the moves in progress, except those of a drain or of healing, and removes their throttle.
 /// Returns their number.
-pub async fn cancel(client: &Client, operator: &dyn Operator) -> Result<usize, Problem> {
+pub async fn cancel(client: &Client, operator: &dyn Operator) -> Result<usize, Error> {
     let is_throttle_in_use = throttle::is_in_use(client).await?;
     let brokers = brokers::survey(client).await?;
     let mut under_way = reassignments(client).await?;
@@ -137,7 +135,7 @@ async fn take_over_throttle(
     client: &Client,
     operator: &dyn Operator,
     requested: Option<u64>,
-) -> Result<Option<u64>, Problem> {
+) -> Result<Option<u64>, Error> {
     match throttle::remove_leftovers(client).await? {
         None => Ok(Some(requested.unwrap_or(DEFAULT_RATE))),
         Some(known) if requested.is_some() => Err(known.conflict()),
@@ -149,16 +147,13 @@ async fn take_over_throttle(
 }
 
 /// The size of the largest replica of each partition.
-async fn sizes(
-    client: &Client,
-    cluster: &Cluster,
-) -> Result<BTreeMap<TopicPartition, u64>, Problem> {
+async fn sizes(client: &Client, cluster: &Cluster) -> Result<BTreeMap<TopicPartition, u64>, Error> {
     let mut sizes = BTreeMap::new();
     for &broker in cluster.brokers.keys() {
         let directories = client
             .log_dirs(broker, None)
             .await
-            .map_err(|error| format!("broker {broker}: {error}"))?;
+            .map_err(|error| Error::at_broker(broker, error))?;
 
         for (partition, bytes) in directories
             .into_iter()
@@ -189,7 +184,7 @@ async fn cancel_moves(
     client: &Client,
     brokers: &Brokers,
     under_way: &[Reassignment],
-) -> Result<usize, Problem> {
+) -> Result<usize, Error> {
     let mut cancellations = Vec::new();
     for begun in under_way {
         if !begun
@@ -208,7 +203,7 @@ async fn cancel_moves(
     let refused = moves::reassign(client, &cancellations).await?;
     let completed = Some(ErrorCode::NoReassignmentInProgress);
     match refused.iter().find(|error| error.code() != completed) {
-        Some(error) => Err(error.to_string()),
+        Some(error) => Err(Error::Client(error.clone())),
         None => Ok(cancellations.len() - refused.len()),
     }
 }

@@ -10,8 +10,8 @@ use milena_runtime::Shared;
 use milena_types::{NodeId, TopicName};
 
 use super::node::Node;
+use crate::error::Error;
 use crate::moves::{self, all_partitions};
-use crate::operator::Problem;
 use crate::quorum;
 
 const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
@@ -19,12 +19,9 @@ const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 const ANSWER_MAX: Duration = Duration::from_secs(3);
 
 /// What a stop of each of `nodes` alone would do now.
-pub async fn verdicts(client: &Client, nodes: &[Node]) -> Result<Vec<StopVerdict>, Problem> {
+pub async fn verdicts(client: &Client, nodes: &[Node]) -> Result<Vec<StopVerdict>, Error> {
     let (_, quorum) = quorum::describe(client).await?;
-    let cluster = client
-        .list_topics()
-        .await
-        .map_err(|error| error.to_string())?;
+    let cluster = client.list_topics().await?;
 
     let survey = Survey {
         voters: Voter::all_of(&quorum),
@@ -45,7 +42,7 @@ struct Survey {
 }
 
 impl Survey {
-    fn verdict(&self, node: NodeId) -> Result<StopVerdict, Problem> {
+    fn verdict(&self, node: NodeId) -> Result<StopVerdict, Error> {
         // A broker that has just died stays in the ISRs until the controller fences it, so nothing
         // may rely on a silent one. But it may only be slow, and then its own stop does harm.
         let is_working = |id: &NodeId| *id == node || !self.silent.contains(id);
@@ -69,10 +66,9 @@ impl Survey {
         let mut partitions = Vec::new();
         for (topic, info) in &cluster.topics {
             // The broker that was asked for the settings may not know a new topic yet.
-            let minimum = self
-                .minimums
-                .get(topic)
-                .ok_or_else(|| format!("{MIN_INSYNC_REPLICAS} of topic {topic} is unknown"))?;
+            let minimum = self.minimums.get(topic).ok_or_else(|| {
+                Error::NotReady(format!("{MIN_INSYNC_REPLICAS} of topic {topic} is unknown"))
+            })?;
             for (index, partition) in &info.partitions {
                 partitions.push(PartitionState {
                     topic,
@@ -88,15 +84,11 @@ impl Survey {
     }
 }
 
-async fn minimums(
-    client: &Client,
-    cluster: &Cluster,
-) -> Result<BTreeMap<TopicName, usize>, Problem> {
+async fn minimums(client: &Client, cluster: &Cluster) -> Result<BTreeMap<TopicName, usize>, Error> {
     let topics: Vec<TopicName> = cluster.topics.keys().cloned().collect();
     let described = client
         .topic_settings(&topics, &[MIN_INSYNC_REPLICAS])
-        .await
-        .map_err(|error| error.to_string())?;
+        .await?;
 
     let mut minimums = BTreeMap::new();
     for (topic, settings) in described {
@@ -136,7 +128,7 @@ pub async fn check_voter(
     client: &Client,
     id: NodeId,
     since: &Shared<Option<QuorumTime>>,
-) -> Result<(), Problem> {
+) -> Result<(), Error> {
     let (_, quorum) = quorum::describe(client).await?;
     let caught_up_at = |id: i32| {
         let voter = quorum
@@ -160,28 +152,22 @@ pub async fn check_voter(
     if caught_up_at(id.get()) > start.timestamp {
         Ok(())
     } else {
-        Err("it is behind the metadata log".to_owned())
+        Err(Error::NotReady("it is behind the metadata log".to_owned()))
     }
 }
 
 /// Checks that the broker `id` is in sync for all its partitions, and gives it those that it should
 /// lead. The broker itself is asked, because another one may not have heard of its stop yet.
-pub async fn check_broker(client: &Client, id: NodeId) -> Result<(), Problem> {
-    let running = client
-        .describe_cluster()
-        .await
-        .map_err(|error| error.to_string())?;
+pub async fn check_broker(client: &Client, id: NodeId) -> Result<(), Error> {
+    let running = client.describe_cluster().await?;
     if !running.brokers.contains_key(&id) {
-        return Err("it does not serve yet".to_owned());
+        return Err(Error::NotReady("it does not serve yet".to_owned()));
     }
 
     let under_way = moves::reassignments(client).await?;
-    let cluster = client
-        .list_topics_at(id)
-        .await
-        .map_err(|error| error.to_string())?;
+    let cluster = client.list_topics_at(id).await?;
     if !cluster.brokers.contains_key(&id) {
-        return Err("it is fenced".to_owned());
+        return Err(Error::NotReady("it is fenced".to_owned()));
     }
 
     // A replica that a move adds was not in sync before either, and may need hours.
@@ -194,15 +180,15 @@ pub async fn check_broker(client: &Client, id: NodeId) -> Result<(), Problem> {
     });
     if let Some((first, _)) = behind.first() {
         let count = behind.len();
-        return Err(format!(
+        return Err(Error::NotReady(format!(
             "{count} of its replicas are not in sync, such as {first}"
-        ));
+        )));
     }
 
     let led_by_others = moves::led_by_others(&cluster, |preferred| preferred == id);
     if let Some(first) = led_by_others.first() {
         moves::elect_preferred(client, &led_by_others).await?;
-        return Err(format!("it does not lead {first} again"));
+        return Err(Error::NotReady(format!("it does not lead {first} again")));
     }
     Ok(())
 }

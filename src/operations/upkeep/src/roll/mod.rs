@@ -15,6 +15,7 @@ use milena_types::NodeId;
 
 pub use self::node::Node;
 use self::watch::Watch;
+use crate::error::Error;
 use crate::operator::{Operator, Problem};
 
 /// The time between two looks at the cluster.
@@ -42,10 +43,7 @@ pub trait Restarter: Sync {
 }
 
 /// The nodes with these `ids`, or all, in the order of their restarts, and whether each may stop now.
-pub async fn survey(
-    client: &Client,
-    ids: &[i32],
-) -> Result<(Vec<Node>, Vec<StopVerdict>), Problem> {
+pub async fn survey(client: &Client, ids: &[i32]) -> Result<(Vec<Node>, Vec<StopVerdict>), Error> {
     let nodes = selected(node::in_order(client).await?, ids)?;
     let verdicts = health::verdicts(client, &nodes).await?;
     Ok((nodes, verdicts))
@@ -57,22 +55,22 @@ pub fn run<'a>(
     operator: &'a dyn Operator,
     restarter: &'a dyn Restarter,
     options: &'a Options,
-) -> BoxFuture<'a, Result<(), Problem>> {
+) -> BoxFuture<'a, Result<(), Error>> {
     Box::pin(async move {
         // What no waiting can change ends the roll before the first restart.
         let (nodes, verdicts) = survey(client, &options.nodes).await?;
         for (node, verdict) in nodes.iter().zip(&verdicts) {
             let id = node.id;
             if !node.is_running && options.nodes.is_empty() {
-                return Err(format!(
+                return Err(Error::Refused(format!(
                     "node {id} is not running: start it, or choose the nodes with --nodes"
-                ));
+                )));
             }
             check_avoidable(verdict, options)
-                .map_err(|problem| format!("node {id} cannot be spared: {problem}"))?;
+                .map_err(|risks| Error::Refused(format!("node {id} cannot be spared: {risks}")))?;
         }
 
-        let interruption = operator.interruption()?;
+        let interruption = operator.interruption().map_err(Error::Operator)?;
         let mut rolling = Rolling {
             steps: Steps {
                 client,
@@ -83,17 +81,19 @@ pub fn run<'a>(
             left: nodes.iter().map(|node| node.id).collect(),
         };
         let done = select! {
-            () = interruption => Err("interrupted".to_owned()),
+            () = interruption => Err(Error::Interrupted),
             done = rolling.restart_all() => done,
         };
-        done.map_err(|problem| format!("{problem}; {}", rolling.how_to_resume()))
+        done.map_err(|error| error.with_advice(&rolling.how_to_resume()))
     })
 }
 
-fn selected(mut nodes: Vec<Node>, ids: &[i32]) -> Result<Vec<Node>, Problem> {
+fn selected(mut nodes: Vec<Node>, ids: &[i32]) -> Result<Vec<Node>, Error> {
     for id in ids {
         if !nodes.iter().any(|node| node.id.get() == *id) {
-            return Err(format!("node {id} is neither a broker nor a voter"));
+            return Err(Error::Refused(format!(
+                "node {id} is neither a broker nor a voter"
+            )));
         }
     }
 
@@ -101,11 +101,11 @@ fn selected(mut nodes: Vec<Node>, ids: &[i32]) -> Result<Vec<Node>, Problem> {
     Ok(nodes)
 }
 
-fn check_avoidable(verdict: &StopVerdict, options: &Options) -> Result<(), Problem> {
+fn check_avoidable(verdict: &StopVerdict, options: &Options) -> Result<(), Error> {
     match summarize(&verdict.unavoidable) {
-        Some(risks) if !options.allow_downtime => Err(format!(
+        Some(risks) if !options.allow_downtime => Err(Error::Refused(format!(
             "{risks}; add replicas or voters, or accept that with --allow-downtime"
-        )),
+        ))),
         _ => Ok(()),
     }
 }
@@ -118,7 +118,7 @@ struct Rolling<'a> {
 }
 
 impl Rolling<'_> {
-    async fn restart_all(&mut self) -> Result<(), Problem> {
+    async fn restart_all(&mut self) -> Result<(), Error> {
         let count = self.left.len();
         while !self.left.is_empty() {
             let node = self.steps.next_to_stop(&self.left).await?;
@@ -126,7 +126,7 @@ impl Rolling<'_> {
             self.steps
                 .restart(&node)
                 .await
-                .map_err(|problem| format!("node {id}: {problem}"))?;
+                .map_err(|error| error.in_step(format!("node {id}")))?;
             self.left.remove(&id);
         }
 
@@ -155,27 +155,29 @@ struct Steps<'a> {
 impl Steps<'_> {
     /// Waits until the first of the nodes that are `left` may stop. Which one that is can change,
     /// because another controller may become active.
-    async fn next_to_stop(&self, left: &BTreeSet<NodeId>) -> Result<Node, Problem> {
+    async fn next_to_stop(&self, left: &BTreeSet<NodeId>) -> Result<Node, Error> {
         self.until(None, "the next node may not stop", || async {
             let nodes = node::in_order(self.client).await?;
             let node = nodes
                 .into_iter()
                 .find(|node| left.contains(&node.id))
-                .ok_or("it has left the cluster")?;
+                .ok_or_else(|| Error::NotReady("it has left the cluster".to_owned()))?;
 
             for verdict in health::verdicts(self.client, std::slice::from_ref(&node)).await? {
-                let without = |risks| format!("without node {}, {risks}", node.id);
+                let without =
+                    |risks: String| Error::NotReady(format!("without node {}, {risks}", node.id));
                 if let Some(risks) = summarize(&verdict.temporary) {
                     return Err(without(risks));
                 }
-                check_avoidable(&verdict, self.options).map_err(without)?;
+                check_avoidable(&verdict, self.options)
+                    .map_err(|error| without(error.to_string()))?;
             }
             Ok(node)
         })
         .await
     }
 
-    async fn restart(&self, node: &Node) -> Result<(), Problem> {
+    async fn restart(&self, node: &Node) -> Result<(), Error> {
         let id = node.id;
         let watch = Watch::begin(self.client, node).await?;
         if watch.is_indirect() {
@@ -194,12 +196,12 @@ impl Steps<'_> {
         let mut ended = std::pin::pin!(ended);
         select! {
             outcome = &mut finished => {
-                outcome?;
+                outcome.map_err(Error::Operator)?;
                 ended.await?;
             }
             outcome = &mut ended => {
                 outcome?;
-                finished.await?;
+                finished.await.map_err(Error::Operator)?;
             }
         }
 
@@ -225,12 +227,12 @@ impl Steps<'_> {
 
     /// Repeats `check` until it passes. After the timeout, it fails with `failure` and the last
     /// objection. Errors of requests count as objections, because nodes come and go here.
-    async fn until<T, Checked: Future<Output = Result<T, Problem>>>(
+    async fn until<T, Checked: Future<Output = Result<T, Error>>>(
         &self,
         node: Option<&Node>,
         failure: &str,
         check: impl Fn() -> Checked,
-    ) -> Result<T, Problem> {
+    ) -> Result<T, Error> {
         let runtime = self.client.runtime();
         let timeout = self.options.timeout;
         let start = runtime.clock.now();
@@ -243,7 +245,7 @@ impl Steps<'_> {
 
             let now = runtime.clock.now();
             if now.since(start) >= timeout {
-                return Err(format!("after {timeout:?}, {failure}: {objection}"));
+                return Err(objection.in_step(format!("after {timeout:?}, {failure}")));
             }
             if now.since(noticed_at) >= NOTICE_INTERVAL {
                 noticed_at = now;

@@ -6,7 +6,7 @@ use milena_client::{Client, HostPort};
 use milena_maintenance::Voter;
 use milena_types::NodeId;
 
-use crate::operator::Problem;
+use crate::error::Error;
 use crate::quorum;
 
 /// A broker, a voter of the controllers' quorum, or both.
@@ -45,17 +45,11 @@ impl Node {
 /// All nodes, in the order in which they should restart. Those that are down come first, because
 /// the others may have to wait for them. The active controller comes last, so that the quorum
 /// elects only once.
-pub async fn in_order(client: &Client) -> Result<Vec<Node>, Problem> {
+pub async fn in_order(client: &Client) -> Result<Vec<Node>, Error> {
     // From then on the client knows all brokers, and does not depend on the bootstrap server.
-    client
-        .describe_cluster()
-        .await
-        .map_err(|error| error.to_string())?;
+    client.describe_cluster().await?;
     let (described, quorum) = quorum::describe(client).await?;
-    let brokers = client
-        .registered_brokers()
-        .await
-        .map_err(|error| error.to_string())?;
+    let brokers = client.registered_brokers().await?;
 
     let mut nodes = BTreeMap::new();
     for voter in Voter::all_of(&quorum) {

@@ -10,8 +10,8 @@ use milena_maintenance::Voter;
 use milena_types::{LeaderEpoch, TopicPartition};
 
 use super::node::Node;
+use crate::error::Error;
 use crate::moves::{all_partitions, partition_in};
-use crate::operator::Problem;
 use crate::quorum;
 use crate::request::api_versions;
 
@@ -31,12 +31,9 @@ pub struct Watch {
 
 impl Watch {
     /// Begins to watch `node`.
-    pub async fn begin(client: &Client, node: &Node) -> Result<Watch, Problem> {
+    pub async fn begin(client: &Client, node: &Node) -> Result<Watch, Error> {
         let (_, quorum) = quorum::describe(client).await?;
-        let cluster = client
-            .list_topics()
-            .await
-            .map_err(|error| error.to_string())?;
+        let cluster = client.list_topics().await?;
         let led = all_partitions(&cluster)
             .filter(|(_, info)| info.leader == node.id)
             .map(|(partition, info)| (partition, info.leader_epoch))
@@ -64,7 +61,7 @@ impl Watch {
     }
 
     /// Checks that the process has ended. Call it often: that keeps the connection from being idle.
-    pub async fn check_ended(&self, client: &Client) -> Result<(), Problem> {
+    pub async fn check_ended(&self, client: &Client) -> Result<(), Error> {
         // A node that is fenced or lags can still have a process. That could recover before its
         // restart has begun, and then the next node would stop together with it.
         if !self.node.is_running && self.connection.is_none() {
@@ -75,24 +72,23 @@ impl Watch {
         };
 
         if connection.call(&api_versions()).await.is_ok() {
-            return Err("the same process still answers".to_owned());
+            return Err(Error::NotReady("the same process still answers".to_owned()));
         }
 
         // The network can end a connection too.
-        let cluster = client
-            .list_topics()
-            .await
-            .map_err(|error| error.to_string())?;
+        let cluster = client.list_topics().await?;
         for (partition, epoch) in &self.led {
             let info = partition_in(&cluster, partition);
             if info.is_some_and(|info| info.leader == self.node.id && info.leader_epoch == *epoch) {
-                return Err(format!("it has not stopped leading {partition}"));
+                return Err(Error::NotReady(format!(
+                    "it has not stopped leading {partition}"
+                )));
             }
         }
         Ok(())
     }
 
-    async fn check_left_quorum(&self, client: &Client) -> Result<(), Problem> {
+    async fn check_left_quorum(&self, client: &Client) -> Result<(), Error> {
         let (_, quorum) = quorum::describe(client).await?;
         let was_replaced = self.node.is_active && quorum.leader_epoch > self.quorum_epoch;
         let is_behind = Voter::all_of(&quorum)
@@ -103,20 +99,22 @@ impl Watch {
         if was_replaced || (is_behind && quorum.leader_epoch == self.quorum_epoch) {
             Ok(())
         } else {
-            Err("it has not stopped following the metadata log".to_owned())
+            Err(Error::NotReady(
+                "it has not stopped following the metadata log".to_owned(),
+            ))
         }
     }
 }
 
-async fn connect(client: &Client, node: &Node) -> Result<RpcClient, Problem> {
-    let address = node.address.as_ref().ok_or("its address is unknown")?;
+async fn connect(client: &Client, node: &Node) -> Result<RpcClient, Error> {
+    let address = node
+        .address
+        .as_ref()
+        .ok_or_else(|| Error::NotReady("its address is unknown".to_owned()))?;
     let config = RpcConfig {
         connect_timeout: ANSWER_MAX,
         request_timeout: ANSWER_MAX,
         ..RpcConfig::new("milena-roll")
     };
-    client
-        .connect(address, config)
-        .await
-        .map_err(|error| error.to_string())
+    client.connect(address, config).await.map_err(Error::from)
 }

@@ -14,7 +14,7 @@ use milena_maintenance::PlannedMove;
 use milena_maintenance::throttle::{LISTS, Marks, START_WITH_RATES, entries_for, entries_of};
 use milena_types::{ErrorCode, TopicName};
 
-use crate::operator::Problem;
+use crate::error::Error;
 pub use owner::while_in_use;
 use rates::{ClusterRate, Rates};
 
@@ -37,7 +37,7 @@ impl Throttle {
     }
 
     /// Sets the lists and the rates.
-    pub async fn set(&self, client: &Client) -> Result<(), Problem> {
+    pub async fn set(&self, client: &Client) -> Result<(), Error> {
         let topics: Vec<TopicName> = self.entries.keys().cloned().collect();
         for (topic, lists) in read_lists(client, &topics).await? {
             let Some(entries) = self.entries.get(&topic) else {
@@ -59,7 +59,7 @@ impl Throttle {
     }
 
     /// Removes what [`Throttle::set`] has set, or a part of it.
-    pub async fn remove(&self, client: &Client) -> Result<(), Problem> {
+    pub async fn remove(&self, client: &Client) -> Result<(), Error> {
         if self.rate.is_some() {
             let changes = Rates::read(client).await?.to_remove(self.rate);
             alter(client, Configured::Brokers, &changes).await?;
@@ -75,7 +75,7 @@ impl Throttle {
 }
 
 /// Whether there is a throttle of a command that still runs.
-pub async fn is_in_use(client: &Client) -> Result<bool, Problem> {
+pub async fn is_in_use(client: &Client) -> Result<bool, Error> {
     let has_entries = read_all_lists(client).await?.values().any(has_ours);
     if !has_entries && !Rates::read(client).await?.has_ours() {
         return Ok(false);
@@ -85,7 +85,7 @@ pub async fn is_in_use(client: &Client) -> Result<bool, Problem> {
 
 /// Removes the rates and the entries that an interrupted command has left.
 /// Returns a rate that stays because it is a user's.
-pub async fn remove_leftovers(client: &Client) -> Result<Option<ClusterRate>, Problem> {
+pub async fn remove_leftovers(client: &Client) -> Result<Option<ClusterRate>, Error> {
     let all_lists = read_all_lists(client).await?;
     let mut rates = Rates::read(client).await?;
     if all_lists
@@ -107,15 +107,12 @@ pub async fn remove_leftovers(client: &Client) -> Result<Option<ClusterRate>, Pr
 }
 
 /// One of the rates that are set for all brokers, if there is any.
-pub async fn cluster_rate(client: &Client) -> Result<Option<ClusterRate>, Problem> {
+pub async fn cluster_rate(client: &Client) -> Result<Option<ClusterRate>, Error> {
     Ok(Rates::read(client).await?.first())
 }
 
-async fn read_all_lists(client: &Client) -> Result<BTreeMap<TopicName, [String; 2]>, Problem> {
-    let cluster = client
-        .list_topics()
-        .await
-        .map_err(|error| error.to_string())?;
+async fn read_all_lists(client: &Client) -> Result<BTreeMap<TopicName, [String; 2]>, Error> {
+    let cluster = client.list_topics().await?;
     let topics: Vec<TopicName> = cluster.topics.into_keys().collect();
     read_lists(client, &topics).await
 }
@@ -124,11 +121,8 @@ async fn read_all_lists(client: &Client) -> Result<BTreeMap<TopicName, [String; 
 async fn read_lists(
     client: &Client,
     topics: &[TopicName],
-) -> Result<BTreeMap<TopicName, [String; 2]>, Problem> {
-    let described = client
-        .topic_settings(topics, &LISTS)
-        .await
-        .map_err(|error| error.to_string())?;
+) -> Result<BTreeMap<TopicName, [String; 2]>, Error> {
+    let described = client.topic_settings(topics, &LISTS).await?;
 
     let mut all = BTreeMap::new();
     for (topic, settings) in described {
@@ -146,7 +140,7 @@ async fn remove_entries(
     client: &Client,
     topic: &TopicName,
     lists: &[String; 2],
-) -> Result<(), Problem> {
+) -> Result<(), Error> {
     let mut changes = Vec::new();
     for (key, list) in LISTS.into_iter().zip(lists) {
         changes.push(change(key, Marks::COMMAND.replace(list, &[])));
@@ -155,14 +149,10 @@ async fn remove_entries(
 }
 
 /// A topic that was deleted in the meantime needs no change.
-async fn alter(
-    client: &Client,
-    of: Configured<'_>,
-    changes: &[ConfigChange],
-) -> Result<(), Problem> {
+async fn alter(client: &Client, of: Configured<'_>, changes: &[ConfigChange]) -> Result<(), Error> {
     match client.alter(of, changes).await {
         Err(error) if error.code() != Some(ErrorCode::UnknownTopicOrPartition) => {
-            Err(error.to_string())
+            Err(Error::Client(error))
         }
         _ => Ok(()),
     }

@@ -11,7 +11,7 @@ use milena_client::{Client, ClientError, ConfigChange, Configured};
 use milena_runtime::select;
 use milena_types::ErrorCode;
 
-use crate::operator::Problem;
+use crate::error::Error;
 
 const QUESTION: &str = "milena.throttle.question";
 /// How often the owner looks for the question.
@@ -28,11 +28,11 @@ pub async fn while_in_use<T>(client: &Client, work: impl Future<Output = T>) -> 
 }
 
 /// Whether a command is within [`while_in_use`].
-pub(super) async fn answers(client: &Client) -> Result<bool, Problem> {
+pub(super) async fn answers(client: &Client) -> Result<bool, Error> {
     match ask(client).await {
         // Under rates that an administrator has set, a balance needs no permission to set any.
         Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => Ok(false),
-        answer => answer.map_err(|error| error.to_string()),
+        answer => answer.map_err(Error::from),
     }
 }
 

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use milena_client::{Client, ConfigChange, ConfigSetting, Configured};
 use milena_maintenance::throttle::RATES;
 
-use crate::operator::Problem;
+use crate::error::Error;
 
 const NOTE_PREFIX: &str = "milena.throttle.rate.";
 
@@ -24,11 +24,8 @@ pub(super) struct Rates {
 pub struct ClusterRate(ConfigSetting);
 
 impl Rates {
-    pub(super) async fn read(client: &Client) -> Result<Rates, Problem> {
-        let settings = client
-            .settings(Configured::Brokers)
-            .await
-            .map_err(|error| error.to_string())?;
+    pub(super) async fn read(client: &Client) -> Result<Rates, Error> {
+        let settings = client.settings(Configured::Brokers).await?;
 
         let mut rates = Vec::new();
         let mut noted = BTreeSet::new();
@@ -101,12 +98,12 @@ impl Rates {
 
 impl ClusterRate {
     /// Why no other rate can be set.
-    pub fn conflict(&self) -> Problem {
-        format!(
+    pub fn conflict(&self) -> Error {
+        Error::Refused(format!(
             "{self}, perhaps for another move: wait until that is complete, or remove the setting \
              with milena cluster alter --unset {}",
             self.0.name
-        )
+        ))
     }
 }
 

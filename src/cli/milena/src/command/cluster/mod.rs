@@ -207,7 +207,7 @@ pub async fn run(host: &Host, cluster: Cluster) -> Result<(), Problem> {
             bootstrap,
         } => {
             let client = bootstrap.client(runtime).await?;
-            drain::run(&client, &Terminal(host), id, pace.into()).await
+            Ok(drain::run(&client, &Terminal(host), id, pace.into()).await?)
         }
         Action::Heal(options) => heal::run(runtime, options).await,
         Action::Disks(options) => disks::list(runtime, options).await,
@@ -283,7 +283,7 @@ async fn ask<R: milena_wire::Request>(
     bootstrap: &Bootstrap,
     request: &R,
 ) -> Result<R::Response, Problem> {
-    ask_any(&bootstrap.client(runtime).await?, request).await
+    Ok(ask_any(&bootstrap.client(runtime).await?, request).await?)
 }
 
 fn show(quorum: &Quorum, as_json: bool) {

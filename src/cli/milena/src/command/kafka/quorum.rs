@@ -89,7 +89,9 @@ fn leader_of(quorum: &PartitionData) -> Outcome<&ReplicaState> {
 
 async fn show_status(session: &Session) -> Outcome {
     let cluster = session.describe(false).await?;
-    let (described, quorum) = quorum::describe(&session.client).await?;
+    let (described, quorum) = quorum::describe(&session.client)
+        .await
+        .map_err(String::from)?;
     let leader = leader_of(&quorum)?;
 
     let voters = quorum.current_voters.iter();
@@ -147,7 +149,9 @@ fn url(name: &str, host: &str, port: u16) -> String {
 }
 
 async fn show_replicas(session: &Session, shows_ages: bool) -> Outcome {
-    let (_, quorum) = quorum::describe(&session.client).await?;
+    let (_, quorum) = quorum::describe(&session.client)
+        .await
+        .map_err(String::from)?;
     let leader = leader_of(&quorum)?;
 
     let mut rows = vec![(leader, "Leader")];

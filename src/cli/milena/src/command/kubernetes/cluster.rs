@@ -78,7 +78,7 @@ impl Cluster {
         let bootstrap: Bootstrap = options(&["--command-config", CLIENT_FILE])?;
         let (client, _) = bootstrap.client_and_config(runtime).await?;
 
-        quorum::describe(&client).await?;
+        quorum::describe(&client).await.map_err(String::from)?;
         Ok(Cluster { client, bootstrap })
     }
 }

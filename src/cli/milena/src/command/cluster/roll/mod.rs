@@ -65,7 +65,7 @@ pub async fn run(host: &Host, options: Roll) -> Result<(), Problem> {
         timeout: options.timeout,
         allow_downtime: options.allow_downtime,
     };
-    roll::run(client, &Terminal(host), &shell, &choices).await
+    Ok(roll::run(client, &Terminal(host), &shell, &choices).await?)
 }
 
 fn preview(nodes: &[Node], verdicts: &[StopVerdict], as_json: bool) {
