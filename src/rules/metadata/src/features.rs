@@ -18,6 +18,10 @@ pub const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
 /// (decision 0015). Kafka's controllers store it as an unknown feature.
 pub const SYNCS_BEFORE_ACK: &str = "milena.syncs.first";
 
+/// A feature with which a broker declares that its heartbeats carry [`LogEnds`](crate::LogEnds).
+/// Without it, a controller would wait for them in vain.
+pub const REPORTS_LOG_ENDS: &str = "milena.reports.log.ends";
+
 /// The first level of [`METADATA_VERSION`] that can store eligible leader replicas.
 pub(crate) const ELIGIBLE_SINCE: i16 = 23;
 

@@ -38,7 +38,9 @@ mod error_reply;
 mod events;
 mod feature_needs;
 mod features;
+mod heartbeat_tags;
 mod image;
+mod log_ends;
 mod mutation_quota;
 mod permissions;
 mod placement;
@@ -67,15 +69,16 @@ pub use endpoint_type::EndpointType;
 pub use events::DecisionEvents;
 pub use feature_needs::unmet_feature_needs;
 pub use features::{
-    CORDONED_SINCE, ELIGIBLE_LEADER_REPLICAS, KRAFT_VERSION, METADATA_VERSION, SYNCS_BEFORE_ACK,
-    UNREGISTER_CONTROLLER_SINCE, check_initial_levels, initial_levels, levels_of_release,
-    lowest_levels, registered_features, supported_features,
+    CORDONED_SINCE, ELIGIBLE_LEADER_REPLICAS, KRAFT_VERSION, METADATA_VERSION, REPORTS_LOG_ENDS,
+    SYNCS_BEFORE_ACK, UNREGISTER_CONTROLLER_SINCE, check_initial_levels, initial_levels,
+    levels_of_release, lowest_levels, registered_features, supported_features,
 };
 pub use image::mirrors::{DEFINITION as MIRROR_DEFINITION, Unreadable};
 pub use image::{
     Broker, BrokerFeature, ConfigResource, Controller, Endpoint, Image, LeaderRecovery, Partition,
     Topic, directory, online_directory,
 };
+pub use log_ends::{LogEnd, LogEnds};
 pub use permissions::{check_api, check_config, cluster_operation};
 pub use quorum::Quorum;
 pub use requester::Requester;

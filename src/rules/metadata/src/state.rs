@@ -14,9 +14,10 @@ use milena_wire::metadata_record::MetadataRecord;
 
 use crate::api_error::ApiError;
 use crate::audit;
-use crate::decide::{self, Decision, TokenIndex, Tokens};
+use crate::decide::{self, Decision, LogComparison, TokenIndex, Tokens};
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::Image;
+use crate::log_ends::LogEnds;
 use crate::mutation_quota::MutationQuota;
 use crate::permissions::check_api;
 use crate::quorum::Quorum;
@@ -57,6 +58,7 @@ pub struct Metadata {
     pub(crate) image: Image,
     pub(crate) sessions: Sessions,
     sidelines: Sidelines,
+    comparison: LogComparison,
     /// The next election of preferred leaders.
     balance_at: Option<Instant>,
     /// The next unclean election for partitions without a leader, where the configuration allows
@@ -90,6 +92,7 @@ impl Metadata {
             token_index,
             sessions: Sessions::new(settings.session_timeout),
             sidelines: Sidelines::default(),
+            comparison: LogComparison::default(),
             mutations: MutationUsage::new(settings.security.quota_windows),
             settings,
             image,
@@ -110,6 +113,8 @@ impl Metadata {
     ) -> MetadataOutcome {
         self.sessions
             .restart(&self.image, now.monotonic, predecessor);
+        self.comparison
+            .expect_reports(&self.settings, now.monotonic);
         self.balance_at = self
             .settings
             .balance_interval
@@ -241,21 +246,35 @@ impl Metadata {
         Decision::of(vec![MetadataRecord::NoOp(Default::default())])
     }
 
-    /// Renews the broker's session, and then judges the symptoms that it reports.
+    /// Renews the broker's session, and then judges the log ends and symptoms that it reports.
     fn heartbeat(&mut self, request: BrokerHeartbeatRequest, now: Now) -> (Decision, Reply) {
         let Metadata {
             image,
             settings,
             sessions,
             sidelines,
+            comparison,
             ..
         } = self;
         let broker = request.broker_id;
+        let epoch = BrokerEpoch(request.broker_epoch);
+        let log_ends = LogEnds::of(&request);
         let symptoms = Symptoms::of(&request);
 
         let (mut decision, mut response) =
             decide::heartbeat(image, settings, sessions, request, now);
         if response.error_code == ErrorCode::None.code() {
+            // The image does not show the records that the heartbeat has caused so far.
+            if decision.records.is_empty() {
+                decision.join(comparison.report(
+                    image,
+                    NodeId(broker),
+                    epoch,
+                    log_ends,
+                    now.monotonic,
+                ));
+            }
+
             let verdict = decide::judge_symptoms(
                 image,
                 sessions,
@@ -335,8 +354,13 @@ impl Metadata {
                 with_reply(decided, Reply::ReplaceConfigs)
             }
             Request::RegisterBroker(body) => {
-                let decided = decide::register_broker(image, settings, sessions, body, now);
-                with_reply(decided, Reply::RegisterBroker)
+                let (decision, response) =
+                    decide::register_broker(image, settings, sessions, body, now);
+                let changes_partitions = decision.records.len() > 1;
+                if changes_partitions {
+                    self.comparison.expect_reports(settings, now.monotonic);
+                }
+                (decision, Reply::RegisterBroker(response))
             }
             Request::RegisterController(body) => {
                 let decided = decide::register_controller(image, &body);

@@ -30,6 +30,7 @@ use crate::{
 
 mod authorization;
 mod brokers;
+mod compare_logs;
 mod configs;
 mod controllers;
 mod features;

@@ -5,11 +5,9 @@
 use bytes::Bytes;
 use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use milena_wire::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
-use milena_wire::{TaggedField, UnknownTags};
 use serde::{Deserialize, Serialize};
 
-/// Follows the tag for sickness: the fields of a message must be in order.
-const TAG: u32 = 0x4d11;
+use crate::heartbeat_tags::{self, USAGE};
 
 /// A report as it travels. It can be large, so the control lane only passes it on.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -50,33 +48,22 @@ impl Usage {
 
     /// The report in `heartbeat`, if it has one.
     pub fn of(heartbeat: &BrokerHeartbeatRequest) -> Option<Usage> {
-        let data = find(&heartbeat.unknown_tagged_fields)?;
+        let data = heartbeat_tags::find(&heartbeat.unknown_tagged_fields, USAGE)?;
         (data.len() <= Usage::BYTES_MAX).then(|| Usage(Bytes::copy_from_slice(data)))
     }
 
     /// Adds this report to `heartbeat`.
     pub fn attach(self, heartbeat: &mut BrokerHeartbeatRequest) {
-        push(&mut heartbeat.unknown_tagged_fields, self.0);
+        heartbeat_tags::add(&mut heartbeat.unknown_tagged_fields, USAGE, self.0);
     }
 
     /// Lets `answer` ask for a report.
     pub fn request(answer: &mut BrokerHeartbeatResponse) {
-        push(&mut answer.unknown_tagged_fields, Bytes::new());
+        heartbeat_tags::add(&mut answer.unknown_tagged_fields, USAGE, Bytes::new());
     }
 
     /// Whether `answer` asks for a report.
     pub fn is_requested(answer: &BrokerHeartbeatResponse) -> bool {
-        find(&answer.unknown_tagged_fields).is_some()
+        heartbeat_tags::find(&answer.unknown_tagged_fields, USAGE).is_some()
     }
-}
-
-fn find(tags: &UnknownTags) -> Option<&Bytes> {
-    let field = tags.iter().find(|field| field.tag == TAG)?;
-    Some(&field.data)
-}
-
-fn push(tags: &mut UnknownTags, data: Bytes) {
-    let mut fields = tags.to_vec();
-    fields.push(TaggedField { tag: TAG, data });
-    *tags = UnknownTags::from(fields);
 }

@@ -61,6 +61,7 @@ use crate::tier::own_topics::METADATA_WRITER;
 use crate::tier::reads::RemoteReads;
 use crate::tier::{self, Tier, TierTasks};
 use crate::topic_writer::TopicWriter;
+use crate::unconfirmed_replicas::UnconfirmedReplicas;
 use crate::usage_reports::UsageReports;
 
 /// A start waits for up to so many deferred logs, so that a small node usually begins with all of
@@ -211,6 +212,7 @@ impl Broker {
             registration: registration.clone(),
             reports: reports.clone(),
             sickness: sickness.clone(),
+            unconfirmed: UnconfirmedReplicas::new(runtime),
             usage: UsageReports::new(runtime, &directories, &metadata),
         };
 

@@ -39,6 +39,7 @@ mod snapshot;
 mod telemetry;
 mod tier;
 mod topic_writer;
+mod unconfirmed_replicas;
 mod usage_reports;
 mod work_budget;
 

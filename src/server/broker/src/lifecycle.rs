@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_machine::exponential_backoff;
-use milena_metadata::{Reply, Request, SYNCS_BEFORE_ACK, Usage, Verdict, registered_features};
+use milena_metadata::{
+    REPORTS_LOG_ENDS, Reply, Request, SYNCS_BEFORE_ACK, Usage, Verdict, registered_features,
+};
 use milena_probe::{always, buggify, sometimes};
 use milena_runtime::{Lane, Runtime, select};
 use milena_types::{BrokerEpoch, DirectoryId, ErrorCode, Uuid};
@@ -23,6 +25,7 @@ use crate::metadata_view::MetadataView;
 use crate::placement::assignments::DirectoryReports;
 use crate::registration::Registration;
 use crate::sickness::SicknessWatch;
+use crate::unconfirmed_replicas::UnconfirmedReplicas;
 use crate::usage_reports::UsageReports;
 
 /// The first wait after a request that no controller answered.
@@ -59,6 +62,7 @@ pub(crate) struct Lifecycle {
     pub(crate) registration: Registration,
     pub(crate) reports: Arc<DirectoryReports>,
     pub(crate) sickness: Arc<SicknessWatch>,
+    pub(crate) unconfirmed: UnconfirmedReplicas,
     pub(crate) usage: UsageReports,
 }
 
@@ -178,6 +182,7 @@ impl Lifecycle {
             (config.server.topic_defaults.flush_messages == 1).then_some((SYNCS_BEFORE_ACK, 0..=1));
         let features = registered_features()
             .chain(&syncs_before_ack)
+            .chain(&[(REPORTS_LOG_ENDS, 0..=1)])
             .map(|(name, levels)| Feature {
                 name: Str::from(*name),
                 min_supported_version: *levels.start(),
@@ -252,6 +257,9 @@ impl Lifecycle {
         if let Some(usage) = self.usage.take() {
             usage.attach(&mut request);
         }
+        self.unconfirmed
+            .log_ends(&self.metadata.snapshot_now(), &self.registration)
+            .attach(&mut request);
 
         let committed = self
             .controller

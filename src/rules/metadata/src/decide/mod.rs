@@ -31,6 +31,7 @@ pub(crate) use partitions::alter_partition::alter_partition;
 pub(crate) use partitions::alter_reassignments::alter_reassignments;
 pub(crate) use partitions::assign_directories::assign_directories;
 pub(crate) use partitions::balance::{ELECTIONS_MAX, balance_leaders};
+pub(crate) use partitions::compare_logs::LogComparison;
 pub(crate) use partitions::elect_leaders::elect_leaders;
 pub(crate) use partitions::list_reassignments::list_reassignments;
 pub(crate) use partitions::sideline::judge_symptoms;

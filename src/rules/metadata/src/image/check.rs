@@ -162,7 +162,10 @@ impl Image {
             } else {
                 &partition.isr
             };
-            let able = candidates.iter().find(|replica| acceptable(**replica));
+            let unconfirmed = partition.unconfirmed();
+            let able = candidates
+                .iter()
+                .find(|replica| acceptable(**replica) && !unconfirmed.contains(replica));
             hold!(
                 able.is_none(),
                 "C9: {place} has no leader though {able:?} could lead: {partition:?}"

@@ -75,7 +75,8 @@ pub struct Partition {
     /// The eligible leader replicas: they left the ISR with all committed records, and may lead
     /// (KIP-966).
     pub elr: Vec<NodeId>,
-    /// The best candidates for an unclean election when ISR and ELR are empty.
+    /// The [last leader](Partition::last_leader), which is all that Apache Kafka stores here, and
+    /// then the [unconfirmed](Partition::unconfirmed) replicas.
     pub last_known_elr: Vec<NodeId>,
     /// The replicas that a reassignment removes.
     pub removing: Vec<NodeId>,
@@ -95,6 +96,22 @@ impl Partition {
     /// Whether a reassignment is under way (KIP-455).
     pub fn is_reassigning(&self) -> bool {
         !self.adding.is_empty() || !self.removing.is_empty()
+    }
+
+    /// For a partition without a leader: the best candidate when ISR and ELR are empty.
+    pub fn last_leader(&self) -> Option<NodeId> {
+        let last = self.last_known_elr.first().copied();
+        last.filter(|_| self.leader.is_none())
+    }
+
+    /// The members of the ELR that have started without proof of a clean shutdown. They synced all
+    /// that they acknowledged, but an older copy of a volume looks the same as a crash. So they
+    /// lead only after a comparison with another member (decision 0015).
+    pub fn unconfirmed(&self) -> Vec<NodeId> {
+        let listed = self.last_known_elr.iter().skip(1).copied();
+        listed
+            .filter(|replica| self.elr.contains(replica))
+            .collect()
     }
 
     /// Whether all replicas have lost their logs and were created again.

@@ -7,8 +7,7 @@ use milena_wire::{TaggedField, UnknownTags};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// Far above the tags that Kafka assigns.
-const TAG: u32 = 0x4d10;
+use crate::heartbeat_tags::{self, SICKNESS};
 
 /// What a broker has observed.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -142,12 +141,14 @@ impl Sickness {
 }
 
 fn read<T: DeserializeOwned>(tags: &UnknownTags) -> Option<T> {
-    let field = tags.iter().find(|field| field.tag == TAG)?;
-    serde_json::from_slice(&field.data).ok()
+    serde_json::from_slice(heartbeat_tags::find(tags, SICKNESS)?).ok()
 }
 
 fn write(value: &impl Serialize) -> UnknownTags {
     let json = serde_json::to_vec(value).expect("numbers and lists are valid JSON");
     let data = json.into();
-    UnknownTags::from(vec![TaggedField { tag: TAG, data }])
+    UnknownTags::from(vec![TaggedField {
+        tag: SICKNESS,
+        data,
+    }])
 }

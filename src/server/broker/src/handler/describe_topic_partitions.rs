@@ -194,7 +194,7 @@ fn describe(
         replica_nodes: ids(&partition.replicas),
         isr_nodes: ids(&partition.isr),
         eligible_leader_replicas: Some(ids(&partition.elr)),
-        last_known_elr: Some(ids(&partition.last_known_elr)),
+        last_known_elr: Some(ids(partition.last_leader().as_slice())),
         offline_replicas: offline_replicas(image, partition, listener),
         ..Default::default()
     }

@@ -65,7 +65,7 @@ impl ReplicaMetadata {
             is_eligible,
             is_last_resort: registration.isr.is_empty()
                 && registration.elr.is_empty()
-                && registration.last_known_elr == [node],
+                && registration.last_leader() == Some(node),
             is_out_of_sync,
             can_be_deleted: is_out_of_sync
                 && is_not_serving

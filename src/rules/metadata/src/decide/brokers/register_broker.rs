@@ -18,7 +18,9 @@ use super::simultaneous_crash::{Admission, admission_after_crash};
 use crate::api_error::ApiError;
 use crate::decide::Decision;
 use crate::decide::partitions::leadership::{Event, Records, Retained, partition_changes};
-use crate::features::{ELIGIBLE_LEADER_REPLICAS, METADATA_VERSION, SYNCS_BEFORE_ACK};
+use crate::features::{
+    ELIGIBLE_LEADER_REPLICAS, METADATA_VERSION, REPORTS_LOG_ENDS, SYNCS_BEFORE_ACK,
+};
 use crate::image::{Broker, Image, directory};
 use crate::sessions::Sessions;
 use crate::settings::Settings;
@@ -150,6 +152,10 @@ fn end_previous_incarnation(
     let retained = Retained {
         directories: &retained_directories(existing, request),
         records,
+        reports_log_ends: request
+            .features
+            .iter()
+            .any(|feature| feature.name == REPORTS_LOG_ENDS),
     };
     partition_changes(image, settings, Event::Restarted(broker, retained))
 }

@@ -37,6 +37,8 @@ pub(crate) struct Retained<'a> {
     pub directories: &'a [DirectoryId],
     /// How many of the acknowledged records they contain.
     pub records: Records,
+    /// Whether the broker will report where its logs end. One of an earlier release does not.
+    pub reports_log_ends: bool,
 }
 
 /// How many of its acknowledged records a restarted broker still has.
@@ -121,7 +123,7 @@ pub(crate) fn partition_changes(
                 election: Election::configured(unclean_election),
                 leader_recovery: partition.leader_recovery,
             };
-            let record = change.decide();
+            let record = change.decide_with(unconfirmed_after(event, partition));
 
             let must_step_down = partition
                 .leader
@@ -139,6 +141,19 @@ pub(crate) fn partition_changes(
     }
 
     records
+}
+
+/// The replicas that are [unconfirmed](Partition::unconfirmed) after `event`, if they are eligible.
+fn unconfirmed_after(event: Event<'_>, partition: &Partition) -> Vec<NodeId> {
+    let mut unconfirmed = partition.unconfirmed();
+    if let Event::Restarted(broker, retained) = event {
+        if !retained.reports_log_ends {
+            unconfirmed.retain(|replica| *replica != broker);
+        } else if retained.records != Records::All && !unconfirmed.contains(&broker) {
+            unconfirmed.push(broker);
+        }
+    }
+    unconfirmed
 }
 
 /// Whether `replica` leaves the ISR of the partitions that `event` affects.

@@ -5,6 +5,7 @@ pub(super) mod alter_reassignments;
 pub(super) mod assign_directories;
 pub(super) mod assignment;
 pub(super) mod balance;
+pub(super) mod compare_logs;
 pub(super) mod elect_leaders;
 pub(super) mod leadership;
 pub(super) mod list_reassignments;

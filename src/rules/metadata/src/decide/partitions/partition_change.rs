@@ -98,6 +98,14 @@ fn reassign(before: &Partition, assignment: Assignment, record: &mut PartitionCh
 impl Change<'_> {
     /// The record of the change; `None` if nothing changes.
     pub(crate) fn decide(&self) -> Option<PartitionChangeRecord> {
+        self.decide_with(self.partition.unconfirmed())
+    }
+
+    /// As [`Change::decide`], with a new value of [`Partition::unconfirmed`].
+    pub(crate) fn decide_with(
+        &self,
+        mut unconfirmed: Vec<NodeId>,
+    ) -> Option<PartitionChangeRecord> {
         let before = self.partition;
         let mut record = PartitionChangeRecord {
             partition_id: self.index.get(),
@@ -118,7 +126,12 @@ impl Change<'_> {
         let replica_ids = assignment.replica_ids();
         let mut elr = self.eligible(&isr, &replica_ids);
 
-        match self.elect(&isr, &elr, &assignment) {
+        // No replica is known to be better than the only eligible one.
+        if isr.is_empty() && elr.len() == 1 {
+            unconfirmed.clear();
+        }
+
+        match self.elect(&isr, &elr, &unconfirmed, &assignment) {
             Elected::Clean(leader) if Some(leader) != before.leader => {
                 record.leader = leader.get();
                 if elr.contains(&leader) {
@@ -172,7 +185,8 @@ impl Change<'_> {
             record.leader = before.leader.unwrap_or(NodeId::NONE).get();
         }
 
-        self.remember_last_leader(&mut record);
+        unconfirmed.retain(|replica| elr.contains(replica));
+        self.set_last_known_elr(&unconfirmed, &mut record);
         reassign(before, assignment, &mut record);
 
         let unchanged = PartitionChangeRecord {
@@ -210,7 +224,13 @@ impl Change<'_> {
 
     /// Elects the preferred leader if requested, otherwise the current leader if it can stay,
     /// otherwise the first replica that can lead.
-    fn elect(&self, isr: &[NodeId], elr: &[NodeId], assignment: &Assignment) -> Elected {
+    fn elect(
+        &self,
+        isr: &[NodeId],
+        elr: &[NodeId],
+        unconfirmed: &[NodeId],
+        assignment: &Assignment,
+    ) -> Elected {
         let replica_ids = &assignment.replica_ids();
         let preferred = match self.election {
             Election::Preferred => replica_ids.first(),
@@ -220,10 +240,22 @@ impl Change<'_> {
 
         // The ELR counts only when the ISR is empty.
         let complete = if isr.is_empty() { elr } else { isr };
-        for &replica in preferred.into_iter().chain(current).chain(replica_ids) {
-            if complete.contains(&replica) && (self.acceptable)(replica) {
-                return Elected::Clean(replica);
-            }
+        let mut candidates = preferred
+            .into_iter()
+            .chain(current)
+            .chain(replica_ids)
+            .filter(|replica| complete.contains(replica) && (self.acceptable)(**replica));
+        let is_confirmed =
+            |replica: &&NodeId| isr.contains(replica) || !unconfirmed.contains(replica);
+        if let Some(&confirmed) = candidates.clone().find(is_confirmed) {
+            return Elected::Clean(confirmed);
+        }
+
+        // An election that may lose records does not wait for a comparison.
+        if matches!(self.election, Election::Unclean | Election::Forced)
+            && let Some(&eligible) = candidates.next()
+        {
+            return Elected::Clean(eligible);
         }
 
         // Without any replica that is known to be complete, the last leader probably has the most
@@ -231,7 +263,7 @@ impl Change<'_> {
         if self.remember_eligible
             && isr.is_empty()
             && elr.is_empty()
-            && let [last] = self.partition.last_known_elr[..]
+            && let Some(last) = self.partition.last_leader()
             && replica_ids.contains(&last)
             && (self.acceptable)(last)
         {
@@ -254,17 +286,26 @@ impl Change<'_> {
     }
 
     /// Stores the leader in the last known ELR when the partition loses it, and clears that when
-    /// the partition gets one.
-    fn remember_last_leader(&self, record: &mut PartitionChangeRecord) {
+    /// the partition gets one. The `unconfirmed` replicas follow it.
+    fn set_last_known_elr(&self, unconfirmed: &[NodeId], record: &mut PartitionChangeRecord) {
         if !self.remember_eligible {
             return;
         }
 
-        let none_known = self.partition.last_known_elr.is_empty();
-        if record.leader == NodeId::NONE.get() && none_known {
-            record.last_known_elr = self.partition.leader.map(|leader| vec![leader.get()]);
-        } else if record.leader >= 0 && !none_known {
-            record.last_known_elr = Some(Vec::new());
+        let before = self.partition;
+        let leader = match record.leader {
+            NO_LEADER_CHANGE => before.leader,
+            id => (id >= 0).then_some(NodeId(id)),
+        };
+
+        let mut last_known = Vec::new();
+        if leader.is_none() || !unconfirmed.is_empty() {
+            let last_leader = leader.or(before.leader).or(before.last_leader());
+            last_known.extend(last_leader.or(unconfirmed.first().copied()));
+            last_known.extend(unconfirmed);
+        }
+        if last_known != before.last_known_elr {
+            record.last_known_elr = Some(ids(&last_known));
         }
     }
 
