@@ -6,7 +6,7 @@ use milena_wire::{TaggedField, UnknownTags};
 // These are far above the tags that Kafka assigns.
 pub(crate) const SICKNESS: u32 = 0x4d10;
 pub(crate) const USAGE: u32 = 0x4d11;
-pub(crate) const LOG_ENDS: u32 = 0x4d12;
+pub(crate) const LOG_ENDS: u32 = 0x4d13;
 
 pub(crate) fn find(tags: &UnknownTags, tag: u32) -> Option<&Bytes> {
     let field = tags.iter().find(|field| field.tag == tag)?;

@@ -11,7 +11,7 @@ use milena_wire::metadata_record::MetadataRecord;
 use super::partition_change::{Change, Election};
 use super::reassignment::Assignment;
 use crate::decide::Decision;
-use crate::image::{Image, Partition, online_directory};
+use crate::image::{Image, Partition, directory, online_directory};
 use crate::log_ends::{LogEnd, LogEnds};
 use crate::settings::Settings;
 
@@ -109,8 +109,9 @@ impl LogComparison {
 
     /// Whether the `only` replica that has reported must wait for a second one.
     fn must_wait(&self, image: &Image, partition: &Partition, only: NodeId, now: Instant) -> bool {
+        // A directory that has failed may come back, but a damaged log opens only after a repair.
         let may_report =
-            |replica: &NodeId| *replica != only && online_directory(image, partition, *replica);
+            |replica: &NodeId| *replica != only && !is_damaged(image, partition, *replica);
 
         // Once all eligible replicas have registered after a crash, Apache Kafka elects the last
         // leader. A broker that then fails to start must not hold up the partition here either.
@@ -120,6 +121,16 @@ impl LogComparison {
 
         partition.elr.iter().any(may_report) && !has_waited_enough
     }
+}
+
+/// Whether the broker of `replica` has reported that it cannot use the log.
+fn is_damaged(image: &Image, partition: &Partition, replica: NodeId) -> bool {
+    let (Some(reported), Some(broker)) = (partition.directory_of(replica), image.broker(replica))
+    else {
+        return true;
+    };
+    [directory::LOST, directory::EMPTIED].contains(&reported)
+        || broker.log_dirs.contains(&directory::withheld(reported))
 }
 
 /// The replicas whose logs reach furthest: by the epoch of the last record, and then by its offset.
