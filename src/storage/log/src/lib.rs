@@ -119,3 +119,4 @@ pub use write::log_start::below_start;
 pub use write::retain::Retained;
 pub use write::roll;
 pub use write::tiered::{LocalRetention, stored_snapshot};
+pub use write::truncate::Removal;

@@ -361,3 +361,20 @@ fn a_truncation_on_a_full_disk_fails_without_changes() {
 
     assert!(refused >= 4 && done >= 4, "{refused} {done}");
 }
+
+#[test]
+fn a_truncation_can_set_aside_all_that_it_removes() {
+    let disk = CrashDisk::new(1);
+    let mut log = log(&disk);
+    let path = |base: i64, suffix: &str| format!("{DIR}/{base:020}.log{suffix}");
+    let second = disk.contents(&path(12, "")).unwrap();
+    let third = disk.contents(&path(24, "")).unwrap();
+
+    let end = block_on(log.truncate_with(Offset(18), milena_log::Removal::SetAside)).unwrap();
+
+    assert_eq!(end.offset(), Offset(16));
+    assert_eq!(disk.contents(&path(12, "")).unwrap(), second[..LEN]);
+    assert_eq!(disk.contents(&path(16, ".aside")).unwrap(), second[LEN..]);
+    assert_eq!(disk.contents(&path(24, ".aside")).unwrap(), third);
+    assert_eq!(disk.contents(&path(24, "")), None);
+}

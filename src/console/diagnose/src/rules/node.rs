@@ -9,7 +9,7 @@ use milena_types::Timestamp;
 
 use super::events::{RECENT, age};
 use crate::finding::Finding;
-use crate::text::span;
+use crate::text::{count, span};
 
 /// Clocks may differ by this much.
 const SKEW_MAX: Duration = Duration::from_secs(2);
@@ -62,6 +62,7 @@ pub(crate) fn findings(node: &str, facts: &NodeFacts, now: Timestamp) -> Vec<Fin
     let mut findings = Vec::new();
     findings.extend(facts.clock.and_then(|reading| clock(node, reading)));
     findings.extend(open_files(node, facts));
+    findings.extend(set_aside(node, facts));
 
     for used in facts.series("milena_limit_used") {
         findings.extend(limit(node, facts, used));
@@ -115,6 +116,21 @@ fn open_files(node: &str, facts: &NodeFacts) -> Option<Finding> {
         .find(|counter| counter.value > 0.0)
         .map(|counter| format!("it has turned away {} since its start", counter.value));
     Some(Finding::warning("open-files", what, RAISE_OPEN_FILES).because(cause))
+}
+
+fn set_aside(node: &str, facts: &NodeFacts) -> Option<Finding> {
+    let mut counters = facts.series("milena_set_aside_records_total");
+    let records = counters.find(|counter| counter.value > 0.0)?.value;
+
+    let what = format!(
+        "{node} has set aside {} since its start",
+        count(records, "committed record")
+    );
+    let cause =
+        "a leader lacked them, as after an unclean election or with an old copy of a volume";
+    let advice = "on that machine, `milena cluster aside list` finds them and `read` prints them; \
+                  produce those that you need again";
+    Some(Finding::warning("records-set-aside", what, advice).because(Some(cause.to_owned())))
 }
 
 fn limit(node: &str, facts: &NodeFacts, used: &Sample) -> Option<Finding> {

@@ -49,6 +49,10 @@ const FAILED_ISR_UPDATES: Metric = Metric::counter(
     "kafka_server_replicamanager_failedisrupdates_total",
     "Changes of an ISR that the controller refused or did not answer.",
 );
+const SET_ASIDE: Metric = Metric::counter(
+    "milena_set_aside_records_total",
+    "Committed offsets that replicas on this broker have set aside, since their leader lacked them.",
+);
 
 const LOG_SIZE: Metric = Metric::gauge("kafka_log_log_size", "The bytes in the log of a replica.");
 const ALL_LOGS_SIZE: Metric = Metric::gauge(
@@ -97,6 +101,7 @@ pub(super) fn report_counters(report: &mut Report, counters: &PartitionCounters)
     report.add(&ISR_SHRINKS, &[], counters.isr_shrinks.get());
     report.add(&ISR_EXPANDS, &[], counters.isr_expands.get());
     report.add(&FAILED_ISR_UPDATES, &[], counters.failed_isr_updates.get());
+    report.add(&SET_ASIDE, &[], counters.set_aside_records.get());
     report.add(&CLEANINGS, &[], counters.cleanings.get());
     report.add(&REMOVED_RECORDS, &[], counters.removed_records.get());
 }

@@ -14,6 +14,8 @@ pub(crate) struct PartitionCounters {
     pub(crate) cleanings: Counter,
     /// The records that compaction has removed.
     pub(crate) removed_records: Counter,
+    /// The committed offsets that truncations have set aside.
+    pub(crate) set_aside_records: Counter,
 }
 
 impl PartitionCounters {
@@ -25,6 +27,7 @@ impl PartitionCounters {
             failed_isr_updates: Counter::default(),
             cleanings: Counter::default(),
             removed_records: Counter::default(),
+            set_aside_records: Counter::default(),
         }
     }
 

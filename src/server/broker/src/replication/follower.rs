@@ -3,10 +3,11 @@
 //! 2. append or truncate; before a truncation all appended records must be synced;
 //! 3. show the log to readers, tell the core, and submit the new records to the group commit.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use milena_log::{AppendError, Log, LogError, OFFSET_MAX};
+use milena_log::{AppendError, Log, LogError, OFFSET_MAX, Removal};
 use milena_probe::{always, reachable, sometimes};
 use milena_replica::{
     EpochEnd, Event, FetchAnswer, FollowerLog, NextFetch, Reset, Verdict, may_hide_divergence,
@@ -293,18 +294,55 @@ impl Partition {
             return NextStep::BackOff;
         }
 
-        if to < log.local_start() {
-            return self.replace_log(writer).await;
+        // A leader has all committed records that it has not deleted, unless it was elected
+        // uncleanly or its disk has gone back in time. Then this log may have the last copy.
+        let high_watermark = self.state.with_now(|state| state.replica.high_watermark());
+        let committed = to.max(leader_start).max(log.local_start())..high_watermark.offset();
+        let removal = if committed.is_empty() {
+            Removal::Delete
+        } else {
+            Removal::SetAside
+        };
+
+        let next = if to < log.local_start() {
+            self.replace_log(writer, removal).await
+        } else {
+            self.truncate_log(log, to, leader_start, removal).await
+        };
+
+        if removal == Removal::SetAside && next == NextStep::Fetch {
+            self.report_set_aside(committed);
         }
-        self.truncate_log(log, to, leader_start).await
+        next
+    }
+
+    fn report_set_aside(&self, committed: Range<Offset>) {
+        sometimes!("a follower set committed records aside");
+        let count = committed.end.get().abs_diff(committed.start.get());
+        self.services.counters.set_aside_records.add(count);
+
+        tracing::error!(
+            partition = %self.name,
+            first = %committed.start,
+            last = %committed.end.plus(-1),
+            directory = self.directory().disk().path(),
+            "committed records were set aside, because the leader's log does not confirm them: \
+             `milena cluster aside` finds and prints them"
+        );
     }
 
     /// Truncates `log`, which is synced and starts at or below `to`.
-    async fn truncate_log(&self, log: &mut Log, to: Offset, leader_start: Offset) -> NextStep {
+    async fn truncate_log(
+        &self,
+        log: &mut Log,
+        to: Offset,
+        leader_start: Offset,
+        removal: Removal,
+    ) -> NextStep {
         let start = log.local_start();
         let end_before = log.log_end_offset();
         let epoch_before = log.latest_epoch();
-        let mut truncated = log.truncate_to(to).await;
+        let mut truncated = log.truncate_with(to, removal).await;
 
         let is_damaged = matches!(truncated, Err(LogError::TruncateInDamage { .. }));
         if let Err(LogError::TruncateInDamage { offset, reason, .. }) = &truncated {
@@ -322,9 +360,9 @@ impl Partition {
                 reason,
                 "the log is damaged there, so more of it is truncated"
             );
-            truncated = log.truncate_to(at).await;
+            truncated = log.truncate_with(at, removal).await;
             if let Err(LogError::TruncateInDamage { .. }) = &truncated {
-                truncated = log.truncate_to(start).await;
+                truncated = log.truncate_with(start, removal).await;
             }
         }
 
@@ -376,7 +414,7 @@ impl Partition {
     /// Replaces the log with an empty one that starts at offset 0. It has no known records in
     /// common with the leader's, which was elected uncleanly, or lost old leader epochs by
     /// compaction.
-    async fn replace_log(&self, writer: &mut Option<Log>) -> NextStep {
+    async fn replace_log(&self, writer: &mut Option<Log>, removal: Removal) -> NextStep {
         let directory = self.directory();
         let dir = self.name.to_string();
         if let Err(error) = directory.forget_high_watermark(&dir).await {
@@ -397,7 +435,7 @@ impl Partition {
             "the log has no records in common with the leader's: it is replaced with an empty one"
         );
 
-        let log = match log.replace(self.runtime.entropy.uuid()).await {
+        let log = match log.replace(self.runtime.entropy.uuid(), removal).await {
             Ok(log) => log,
             Err(error) => {
                 directory.fail(&format!("{}: {error}", self.name));

@@ -54,11 +54,30 @@ pub(crate) async fn copy_aside(
     dir: &str,
     segment: &Segment,
 ) -> io::Result<Option<String>> {
-    let from = u64::from(segment.size);
-    let to = segment.file.len().await?;
     let original = segment_file(segment.end, SegmentFile::Log);
     // Each attempt uses the same file, so that failed ones do not fill the disk.
     let temporary = join(dir, &format!("{original}.tmp"));
+
+    match copy_end(disk, segment, &temporary).await {
+        Ok(true) => {}
+        Ok(false) => return Ok(None),
+        Err(error) => {
+            // A partial copy must not keep the disk full. The first error says more than a second.
+            _ = disk.remove(&temporary).await;
+            return Err(error);
+        }
+    }
+
+    let name = free_name(disk, dir, &original).await?;
+    disk.rename(&temporary, &join(dir, &name)).await?;
+    Ok(Some(name))
+}
+
+/// Writes the bytes after the batches of `segment` to `path`, durably. Returns false, and creates
+/// no file, if they are all zeroes.
+async fn copy_end(disk: &Arc<dyn Disk>, segment: &Segment, path: &str) -> io::Result<bool> {
+    let from = u64::from(segment.size);
+    let to = segment.file.len().await?;
 
     let mut copy = None;
     for position in (from..to).step_by(CHUNK) {
@@ -71,19 +90,19 @@ pub(crate) async fn copy_aside(
 
         let file = match copy {
             Some(file) => file,
-            None => disk.open(&temporary, Open::Write).await?,
+            None => disk.open(path, Open::Write).await?,
         };
         file.write_at(position - from, &[chunk.into()]).await?;
         copy = Some(file);
     }
     let Some(copy) = copy else {
-        return Ok(None);
+        return Ok(false);
     };
 
+    // The last batch may end with zeroes.
+    copy.set_len(to - from).await?;
     disk.sync(&copy).await?;
-    let name = free_name(disk, dir, &original).await?;
-    disk.rename(&temporary, &join(dir, &name)).await?;
-    Ok(Some(name))
+    Ok(true)
 }
 
 /// An unused name under which the segment `file` can be set aside.

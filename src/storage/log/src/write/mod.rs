@@ -18,4 +18,4 @@ pub mod roll;
 pub(crate) mod snapshots;
 pub(crate) mod tiered;
 pub(crate) mod tiered_restart;
-mod truncate;
+pub(crate) mod truncate;

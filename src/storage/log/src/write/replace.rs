@@ -5,12 +5,13 @@
 use milena_probe::reachable;
 use milena_types::Uuid;
 
-use crate::{Log, LogError};
+use crate::deletion::set_aside;
+use crate::{Log, LogError, Removal};
 
 impl Log {
-    /// Deletes the log like [`Log::delete`], and creates an empty one at offset 0 with the same
+    /// Deletes the log or sets it aside, and creates an empty one at offset 0 with the same
     /// name and topic. Durable when it returns. After a crash in between, there is no log.
-    pub async fn replace(self, unique: Uuid) -> Result<Log, LogError> {
+    pub async fn replace(mut self, unique: Uuid, removal: Removal) -> Result<Log, LogError> {
         reachable!("log: a log was replaced by an empty one");
         let disk = self.disk.clone();
         let points = self.writer.points().clone();
@@ -20,7 +21,16 @@ impl Log {
         let cuts = self.cuts;
         let journal = self.journaling.as_ref().map(|used| used.journal.clone());
 
-        self.delete(unique).await?;
+        match removal {
+            Removal::Delete => self.delete(unique).await?,
+            Removal::SetAside => {
+                // No replay of the journal will reach the log under its new name.
+                self.leave_journal().await?;
+                drop(self);
+                set_aside(&disk, &points, &dir, unique).await?;
+            }
+        }
+
         let mut created = Log::create_with(&disk, &points, &dir, topic_id, config).await;
 
         // the old log is already deleted, and the new one takes little space

@@ -11,8 +11,18 @@ use super::replay::{InDamage, Replayed};
 use super::snapshots;
 use crate::audit::LogStep;
 use crate::names::{TRUNCATING, join};
+use crate::open::unexpected_files::{copy_aside, set_aside};
 use crate::segment::remove::{remove_segment, remove_segments};
 use crate::{Log, LogError};
+
+/// What becomes of the records that leave a log.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Removal {
+    /// They are deleted.
+    Delete,
+    /// They stay on the disk, under names that are not served and that only an operator removes.
+    SetAside,
+}
 
 impl Log {
     /// Removes all records from `offset` on, and returns the new log end offset. The batch that
@@ -24,6 +34,15 @@ impl Log {
     /// remains after it. Otherwise the truncation fails ([`LogError::TruncateInDamage`]), unless
     /// `offset` is the log start offset, because then no record stays.
     pub async fn truncate_to(&mut self, offset: Offset) -> Result<LogEndOffset, LogError> {
+        self.truncate_with(offset, Removal::Delete).await
+    }
+
+    /// As [`Log::truncate_to`]. To set records aside takes the space of at most one segment.
+    pub async fn truncate_with(
+        &mut self,
+        offset: Offset,
+        removal: Removal,
+    ) -> Result<LogEndOffset, LogError> {
         self.check_no_pending_syncs()?;
         let start = self.local_start();
         if offset < start {
@@ -84,8 +103,7 @@ impl Log {
         self.leave_journal().await?;
 
         self.cuts += 1;
-        let end = replayed.last.end;
-        let mut lowered = self.prepare_cut(end).await;
+        let mut lowered = self.prepare_cut(&replayed, removal).await;
         if self
             .writer
             .points()
@@ -93,7 +111,7 @@ impl Log {
             .release_if_full(&lowered)
             .await
         {
-            lowered = self.prepare_cut(end).await;
+            lowered = self.prepare_cut(&replayed, removal).await;
         }
 
         let cut = match lowered {
@@ -102,7 +120,7 @@ impl Log {
                     dir: self.dir.clone(),
                 });
             }
-            Ok(()) => self.cut_to(replayed).await,
+            Ok(()) => self.cut_to(replayed, removal).await,
             Err(error) => Err(error),
         };
 
@@ -120,8 +138,8 @@ impl Log {
         Ok(self.log_end_offset())
     }
 
-    /// The steps of a truncation to `end` that need disk space. They leave the records unchanged.
-    async fn prepare_cut(&mut self, end: Offset) -> io::Result<()> {
+    /// The steps of a truncation that need disk space. They leave the records unchanged.
+    async fn prepare_cut(&mut self, replayed: &Replayed, removal: Removal) -> io::Result<()> {
         self.prepare_change().await?;
 
         // If the process is killed before the cut is durable, the log looks as if it had always
@@ -129,7 +147,19 @@ impl Log {
         let marker = join(&self.dir, TRUNCATING);
         self.disk.open(&marker, Open::Write).await?;
 
-        self.lower_checkpoints(end).await
+        let copy = match removal {
+            Removal::Delete => None,
+            Removal::SetAside => copy_aside(&self.disk, &self.dir, &replayed.last).await?,
+        };
+
+        let lowered = self.lower_checkpoints(replayed.last.end).await;
+        if lowered.is_err()
+            && let Some(copy) = copy
+        {
+            // The records are still in the log, and the next attempt copies them again.
+            self.disk.remove(&join(&self.dir, &copy)).await?;
+        }
+        lowered
     }
 
     /// Limits everything outside the log's segments to `end`: the recovery point, the cleaner
@@ -160,7 +190,7 @@ impl Log {
     }
 
     /// Truncates the files to the state `replayed`, durably, and then the state in memory.
-    async fn cut_to(&mut self, replayed: Replayed) -> io::Result<()> {
+    async fn cut_to(&mut self, replayed: Replayed, removal: Removal) -> io::Result<()> {
         always!(
             !self.is_in_journal(),
             "the log has left the journal, whose replay would undo the cut"
@@ -175,7 +205,10 @@ impl Log {
 
         self.revoke_resume_points(last.end.next()).await?;
         for base in self.segment_bases()[keep..].iter().rev() {
-            remove_segment(&self.disk, &self.dir, *base).await?;
+            match removal {
+                Removal::Delete => remove_segment(&self.disk, &self.dir, *base).await?,
+                Removal::SetAside => _ = set_aside(&self.disk, &self.dir, *base).await?,
+            }
         }
 
         for snapshot in self.snapshots.split_off(&last.end.next()) {
