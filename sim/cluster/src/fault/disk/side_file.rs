@@ -237,9 +237,6 @@ fn can_be_rebuilt(plan: &Plan, disk: &DiskControl, path: &str) -> bool {
         LOG_STARTS => {
             !plan.has_tiering() && plan.acts.iter().all(|act| act.kind != "delete-records")
         }
-        // Only this file tells a log that was never created from a lost one. A replica with the log
-        // of an earlier topic may have the same doubt, and then no eligible one may be left.
-        HIGH_WATERMARKS => plan.acts.iter().all(|act| act.kind != "recreate-topic"),
         // Without its marker, a log gets no records back from the journal.
         _ if path.ends_with(".journal.deleted") => !may_lose(DataLoss::Unsynced),
         // Only snapshots know the producers of deleted records.

@@ -35,6 +35,8 @@ pub struct LogDirectory {
     committer: Committer,
     /// The logs that a checkpoint names and that were missing at the start.
     missing: Shared<BTreeSet<String>>,
+    /// The names under which the start has found a log that was deleted, or whose topic was.
+    deleted: Shared<BTreeSet<String>>,
     /// Notified when a log was created or deleted.
     changed: Arc<Notify>,
     /// Whether an append has found no space since the last probe.
@@ -76,6 +78,7 @@ impl LogDirectory {
             points,
             high_watermarks,
             missing: runtime.shared(BTreeSet::new()),
+            deleted: runtime.shared(BTreeSet::new()),
             changed: Arc::default(),
             lacked_space: runtime.shared(false),
             failure: Arc::default(),
@@ -132,6 +135,17 @@ impl LogDirectory {
     pub(crate) fn is_missing(&self, dir: &str) -> bool {
         self.missing.with_now(|missing| missing.contains(dir))
             || self.points.get(dir) > Offset::ZERO
+    }
+
+    /// Notes that the start has found a deleted log, or that of a deleted topic, called `dir`.
+    pub(crate) fn note_deleted(&self, dir: String) {
+        self.deleted.with_now(|deleted| deleted.insert(dir));
+    }
+
+    /// Whether this disk may have taken the place of one with a log in `dir`. With a deleted log of
+    /// that name it is the same disk, even if its checkpoint is gone.
+    pub(crate) fn is_new_for(&self, dir: &str) -> bool {
+        self.is_new() && !self.deleted.with_now(|deleted| deleted.contains(dir))
     }
 
     /// Whether any of its checkpoints names a log in `dir`.

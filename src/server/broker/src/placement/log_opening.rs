@@ -189,7 +189,8 @@ impl LogOpening {
         let (log, is_created) = opened?;
         let should_exist = is_created && !wanted.replica.is_new;
         let was_cut_short = !is_created && directory.journal().has_lost(log.dir());
-        let was_replaced = directory.is_new() || self.was_on_replaced_disk(wanted.replica);
+        let was_replaced =
+            directory.is_new_for(log.dir()) || self.was_on_replaced_disk(wanted.replica);
         let is_gone = was_cut_short || (should_exist && (was_missing || was_replaced));
 
         // a replica that can lead and has no trace of a log never had one: its disk failed

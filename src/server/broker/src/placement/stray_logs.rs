@@ -104,6 +104,10 @@ impl StrayLogs {
 
             existing.insert(dir.clone());
             removed.extend(removed_log(&dir, found));
+            if let Some(deleted) = self.deleted_log(&dir, found) {
+                log_directory.note_deleted(deleted);
+            }
+
             let outcome = self
                 .clean_up_entry(image, log_directory, dir.clone(), found)
                 .await?;
@@ -133,6 +137,15 @@ impl StrayLogs {
         }
 
         forget_missing(log_directory, &existing, &removed).await
+    }
+
+    /// The name that the log in `dir` was served under, if it or its topic was deleted.
+    fn deleted_log(&self, dir: &str, found: RootEntry) -> Option<String> {
+        match found {
+            RootEntry::Log(id) if self.deleted.contains(&id) => Some(dir.to_owned()),
+            RootEntry::Deleted => removed_log(dir, found),
+            _ => None,
+        }
     }
 
     async fn clean_up_entry(

@@ -24,7 +24,7 @@ pub struct OffsetCheckpoint {
     disk: Arc<dyn Disk>,
     name: &'static str,
     state: Shared<State>,
-    /// Whether the file did not exist at the start.
+    /// Whether the start found neither the file nor one that was set aside.
     is_new: bool,
     /// Held while the file is written.
     writing: Arc<Mutex<()>>,
@@ -62,7 +62,8 @@ impl OffsetCheckpoint {
             error,
         };
         let text = read_text(disk, name).await;
-        let is_new = matches!(text, Ok(None));
+        let aside = format!("{name}{UNREADABLE}");
+        let is_new = matches!(text, Ok(None)) && matches!(read_text(disk, &aside).await, Ok(None));
 
         let decoded = match text {
             Ok(None) => Ok(BTreeMap::new()),
@@ -78,7 +79,6 @@ impl OffsetCheckpoint {
             Err(reason) => {
                 reachable!("log: an offset checkpoint could not be read");
                 let directory = disk.path();
-                let aside = format!("{name}{UNREADABLE}");
                 tracing::warn!(
                     directory,
                     reason,
@@ -103,7 +103,7 @@ impl OffsetCheckpoint {
         })
     }
 
-    /// Whether the file did not exist at the start.
+    /// Whether the start found neither the file nor one that was set aside.
     pub fn is_new(&self) -> bool {
         self.is_new
     }
