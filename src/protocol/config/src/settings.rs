@@ -67,16 +67,6 @@ impl Settings {
         }
 
         result.merge_broker_id()?;
-
-        // with Kafka's heartbeat interval, the session timeout must be Kafka's default too
-        if let Some((_, origin)) = result.set.get("broker.heartbeat.interval.ms") {
-            let kafka_default = ("9000".to_owned(), origin.clone());
-            result
-                .set
-                .entry("broker.session.timeout.ms")
-                .or_insert(kafka_default);
-        }
-
         Ok((result, warnings))
     }
 

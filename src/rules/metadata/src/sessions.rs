@@ -13,6 +13,9 @@ use crate::image::{Broker, Image};
 /// Sessions that end within this fraction of the session timeout end together. By default it is
 /// longer than a heartbeat interval and shorter than what remains of a live broker's session.
 const JOINT_END_DIVISOR: u32 = 4;
+/// A broker whose process seems to have ended must also be silent for this long, unless a quarter
+/// of its session is shorter.
+const ENDED_SILENCE_MIN: Duration = Duration::from_millis(750);
 
 /// What the controller knows about one registration of a broker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -24,6 +27,8 @@ pub(crate) struct Session {
     pub last_contact: Option<Instant>,
     /// Whether this controller got a heartbeat from it.
     pub has_heartbeat: bool,
+    /// The time between its last two heartbeats.
+    pub heartbeat_interval: Duration,
     /// Whether its process seems to have ended since the last heartbeat.
     pub has_ended: bool,
     /// Whether another incarnation has tried to register, which means that this process has ended.
@@ -111,6 +116,7 @@ impl Sessions {
             epoch,
             last_contact: None,
             has_heartbeat: false,
+            heartbeat_interval: Duration::ZERO,
             has_ended: false,
             has_successor: false,
             metadata_offset: Offset(-1),
@@ -151,7 +157,7 @@ impl Sessions {
     }
 
     /// Reports that the process of that registration seems to have ended; this was observed from
-    /// `since`. Its session then ends after a quarter of the timeout without a heartbeat, because
+    /// `since`. Its session then ends once it has also missed a heartbeat, because
     /// an unreachable broker may still be alive. A heartbeat after `since` proves that the process
     /// lives. Returns whether the report is new.
     pub(crate) fn process_ended(&mut self, id: NodeId, epoch: BrokerEpoch, since: Instant) -> bool {
@@ -270,7 +276,8 @@ impl Sessions {
         };
 
         let silence = if session.has_ended {
-            self.timeout / JOINT_END_DIVISOR
+            let missed_heartbeat = ENDED_SILENCE_MIN.max(session.heartbeat_interval * 3 / 2);
+            missed_heartbeat.min(self.timeout / JOINT_END_DIVISOR)
         } else {
             self.timeout
         };

@@ -200,6 +200,7 @@ impl Broker {
             &directories,
             &metadata,
             &recorder,
+            &services.counters,
         ));
         let lifecycle = Lifecycle {
             runtime: runtime.clone(),

@@ -42,12 +42,9 @@ pub(super) static KEYS: &[Key] = &[
         ),
     key("broker.id", Kind::Int, Text("-1"), Any).supported("The older name of `node.id`."),
     key("broker.rack", Kind::Text, Null, Any).supported("The rack of this broker."),
-    key("broker.session.timeout.ms", Kind::Int, Text("9000"), Any)
-        .milena_default("3000")
-        .supported(
-            "The controller fences a broker that has sent no heartbeat for this many milliseconds. \
-             If only broker.heartbeat.interval.ms is set, the default is 9000, as in Kafka.",
-        ),
+    key("broker.session.timeout.ms", Kind::Int, Text("9000"), Any).supported(
+        "The controller fences a broker that has sent no heartbeat for this many milliseconds.",
+    ),
     key("client.quota.callback.class", Kind::Class, Null, Any),
     key("config.providers", Kind::List, Text(""), Items).supported(
         "Names of configuration providers. A value ${provider:[path:]key} is replaced by what the \

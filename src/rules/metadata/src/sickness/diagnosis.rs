@@ -19,6 +19,12 @@ const FRESH: Duration = Duration::from_secs(1);
 /// The ends of broken links report them at slightly different times. Blaming a broker for the first
 /// report could hit the wrong end.
 const LINKS_SETTLE: Duration = Duration::from_secs(1);
+/// A paused broker is not reached either, but that is a matter for its session. So a link counts as
+/// broken only after both ends have sent heartbeats for this long.
+const BOTH_ENDS_ALIVE: Duration = Duration::from_millis(1500);
+/// A leader that is replaced loses what it has acknowledged alone. So such a broker gets this much
+/// time for its links to heal.
+const LONE_LEADER_PATIENCE: Duration = Duration::from_secs(12);
 
 /// The last symptoms of an active broker.
 #[derive(Debug)]
@@ -27,6 +33,8 @@ pub(super) struct Report {
     pub received: Instant,
     /// When the list of unreachable brokers last changed.
     pub links_changed: Instant,
+    /// Its first heartbeat since some other broker cannot reach it.
+    pub unreached_since: Option<Instant>,
 }
 
 pub(super) type Reports = BTreeMap<i32, Report>;
@@ -115,15 +123,23 @@ fn usual_probe_ms(reports: &Reports, except: i32, is_hung: bool, now: Instant) -
 /// A few brokers without which no link between a follower and its leader is broken.
 fn cut_off(reports: &Reports, now: Instant) -> Vec<i32> {
     let mut broken = BTreeSet::new();
+    let mut broken_for = Duration::ZERO;
     for (&follower, report) in reports {
         for &leader in &report.symptoms.unreachable {
             if now.since(report.links_changed) < LINKS_SETTLE {
                 return Vec::new();
             }
-            if reports.contains_key(&leader) {
+
+            if let Some(other_end) = reports.get(&leader)
+                && let Some(since) = other_end.unreached_since
+            {
                 broken.insert((follower, leader));
+                broken_for = broken_for.max(report.received.min(other_end.received).since(since));
             }
         }
+    }
+    if broken_for < BOTH_ENDS_ALIVE {
+        return Vec::new();
     }
 
     // The broker with the most broken links goes first. Of equal ones, the one that is not reached.
@@ -138,7 +154,9 @@ fn cut_off(reports: &Reports, now: Instant) -> Vec<i32> {
         let worst = worst.expect("both ends of a link have reported");
 
         broken.retain(|&(from, to)| from != worst && to != worst);
-        blamed.push(worst);
+        if !reports[&worst].symptoms.acknowledges_alone || broken_for >= LONE_LEADER_PATIENCE {
+            blamed.push(worst);
+        }
     }
     blamed
 }

@@ -16,6 +16,17 @@ pub(crate) enum Fitness {
     Healthy,
 }
 
+impl Fitness {
+    /// How many other members an ISR needs to do without such a replica, whatever
+    /// `min.insync.replicas` allows. A slow second copy is better than none.
+    pub(crate) fn others_needed(self) -> usize {
+        match self {
+            Fitness::Stopped => 1,
+            Fitness::Weak | Fitness::Healthy => 2,
+        }
+    }
+}
+
 /// The fitness of the replica of `partition` on `broker`.
 pub(crate) fn fitness(all: &[Sidelined], partition: &Partition, broker: NodeId) -> Fitness {
     let mut worst = Fitness::Healthy;
@@ -39,9 +50,11 @@ pub(crate) fn fitness(all: &[Sidelined], partition: &Partition, broker: NodeId) 
 }
 
 /// Whether the replica on `broker` stays out of an ISR that has enough members. A weak one may join
-/// to take the place of a stopped one.
+/// to take the place of a stopped one, or as the second member.
 pub fn is_kept_out(all: &[Sidelined], partition: &Partition, broker: NodeId) -> bool {
     let own = fitness(all, partition, broker);
     let is_worse = |member: &NodeId| fitness(all, partition, *member) < own;
-    own != Fitness::Healthy && !partition.isr.iter().any(is_worse)
+    own != Fitness::Healthy
+        && partition.isr.len() >= own.others_needed()
+        && !partition.isr.iter().any(is_worse)
 }

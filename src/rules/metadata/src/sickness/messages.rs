@@ -23,6 +23,8 @@ pub struct Symptoms {
     pub misses_metadata: bool,
     /// Whether its threads for clients and replication have started no task for a while.
     pub is_blocked: bool,
+    /// Whether it has lately taken records with `acks=1` or `acks=0` that followers must fetch.
+    pub acknowledges_alone: bool,
     /// The `min.insync.replicas` of its own settings, which the metadata may not show.
     pub min_insync_replicas: usize,
     /// While it is sidelined: the partitions that it believes it leads.

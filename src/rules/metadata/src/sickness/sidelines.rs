@@ -53,10 +53,19 @@ impl Sidelines {
             Some(last) if last.symptoms.unreachable == symptoms.unreachable => last.links_changed,
             _ => now,
         };
+        let is_unreached = self
+            .reports
+            .values()
+            .any(|other| other.symptoms.unreachable.contains(&broker));
+        let unreached_before = self
+            .reports
+            .get(&broker)
+            .and_then(|last| last.unreached_since);
         let report = Report {
             symptoms,
             received: now,
             links_changed,
+            unreached_since: is_unreached.then(|| unreached_before.unwrap_or(now)),
         };
         self.reports.insert(broker, report);
         self.reports.retain(|id, _| image.is_active(NodeId(*id)));

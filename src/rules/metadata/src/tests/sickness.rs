@@ -16,6 +16,8 @@ enum Health {
     CannotReach(&'static [i32]),
     MissesMetadata,
     Blocked,
+    AcknowledgesAlone,
+    Paused,
 }
 use Health::*;
 
@@ -28,7 +30,8 @@ fn symptoms(broker: i32, health: Health) -> Symptoms {
         ..Default::default()
     };
     match health {
-        Well => {}
+        Well | Paused => {}
+        AcknowledgesAlone => symptoms.acknowledges_alone = true,
         Full => disk.is_full = true,
         Hung => {
             disk.is_hung = true;
@@ -74,7 +77,9 @@ impl World {
         for _ in 0..2 * seconds {
             self.pass(INTERVAL);
             for (broker, health) in (1..).zip(health) {
-                self.report(broker, &symptoms(broker, health));
+                if !matches!(health, Paused) {
+                    self.report(broker, &symptoms(broker, health));
+                }
             }
         }
     }
@@ -235,4 +240,36 @@ fn a_pause_of_the_controller_only_puts_off_the_end_of_sessions() {
     assert_eq!(world.leader_and_isr(), (1, vec![1, 2, 3]));
     world.pass(INTERVAL);
     assert_eq!(world.partition("t", 0).leader, None);
+}
+
+#[test]
+fn a_paused_leader_is_left_to_its_session() {
+    let mut world = World::of_three();
+    world.live(1, [Well; 3]);
+    world.live(8, [Paused, CannotReach(&[1]), CannotReach(&[1])]);
+    world.live(1, [Well, CannotReach(&[1]), CannotReach(&[1])]);
+    world.live(3, [Well; 3]);
+    assert_eq!(world.leader_and_isr(), (1, vec![1, 2, 3]));
+}
+
+#[test]
+fn a_leader_that_acknowledges_alone_outlasts_a_short_network_fault() {
+    let mut world = World::of_three();
+    let cut_off = [AcknowledgesAlone, CannotReach(&[1]), CannotReach(&[1])];
+    world.live(12, cut_off);
+    assert_eq!(world.leader_and_isr(), (1, vec![1, 2, 3]));
+
+    world.live(2, cut_off);
+    assert_eq!(world.leader_and_isr(), (2, vec![2, 3]));
+}
+
+#[test]
+fn a_slow_replica_is_better_than_no_second_one() {
+    let mut world = World::of_three();
+    world.create(vec![assigned("pair", &[(0, &[1, 3])])]);
+    world.live(3, [Well, Well, SLOW]);
+    assert_eq!(world.partition("pair", 0).isr, [NodeId(1), NodeId(3)]);
+
+    assert_eq!(world.set_isr("pair", &[1]), 0);
+    assert_eq!(world.set_isr("pair", &[1, 3]), 0);
 }

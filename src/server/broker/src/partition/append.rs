@@ -75,6 +75,10 @@ impl Partition {
         verification: Option<Verification>,
         request: Option<&Request>,
     ) -> Result<Appended, Refused> {
+        if acks != Acks::All && self.state.with_now(|state| state.isr_size() > Some(1)) {
+            self.services.counters.lone_appends.inc();
+        }
+
         let origin = Origin::Client {
             verification,
             request: request.cloned(),

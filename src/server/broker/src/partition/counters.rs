@@ -11,6 +11,8 @@ pub(crate) struct PartitionCounters {
     pub(crate) isr_shrinks: Counter,
     pub(crate) isr_expands: Counter,
     pub(crate) failed_isr_updates: Counter,
+    /// The appends of clients that do not wait for the followers in the ISR.
+    pub(crate) lone_appends: Counter,
     pub(crate) cleanings: Counter,
     /// The records that compaction has removed.
     pub(crate) removed_records: Counter,
@@ -25,6 +27,7 @@ impl PartitionCounters {
             isr_shrinks: Counter::default(),
             isr_expands: Counter::default(),
             failed_isr_updates: Counter::default(),
+            lone_appends: Counter::default(),
             cleanings: Counter::default(),
             removed_records: Counter::default(),
             set_aside_records: Counter::default(),

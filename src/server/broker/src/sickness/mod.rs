@@ -22,6 +22,7 @@ use milena_types::{Instant, LeaderEpoch, NodeId, PartitionIndex, TopicIdPartitio
 use crate::broker_config::BrokerConfig;
 use crate::log_directories::LogDirectories;
 use crate::metadata_view::MetadataView;
+use crate::partition::counters::PartitionCounters;
 use crate::recorder::Recorder;
 use crate::registration::Registration;
 use crate::snapshot::Hosted;
@@ -34,6 +35,8 @@ const METADATA_DELAY_MAX: Duration = Duration::from_secs(1);
 /// How many answers a connection gets from metadata that is stuck. A tool that asks once would fail
 /// without one. A client that keeps asking has found that they are wrong.
 const OUTDATED_ANSWERS_MAX: u32 = 3;
+/// For how long an append with `acks=1` is reported: longer than the controller waits because of it.
+const LONE_APPEND_MEMORY: Duration = Duration::from_secs(30);
 
 const SIDELINED: Metric = Metric::gauge(
     "milena_broker_sidelined",
@@ -57,6 +60,9 @@ pub(crate) struct SicknessWatch {
     pub(crate) peers: PeerProbes,
     /// `min.insync.replicas` in the settings that this broker started with.
     min_insync_replicas: usize,
+    counters: Arc<PartitionCounters>,
+    /// The count of lone appends at the last heartbeat, and when it was last seen to grow.
+    lone_appends: Shared<(u64, Option<Instant>)>,
     /// A metadata offset of the controller, and when this broker heard of it.
     awaited: Shared<Option<(i64, Instant)>>,
     /// How often each connection has asked for metadata that was stuck.
@@ -70,6 +76,7 @@ impl SicknessWatch {
         directories: &LogDirectories,
         metadata: &MetadataView,
         recorder: &Recorder,
+        counters: &Arc<PartitionCounters>,
     ) -> SicknessWatch {
         let sick_time = config.server.replication.sick_time;
         let mut disks = Vec::new();
@@ -93,6 +100,8 @@ impl SicknessWatch {
                 .min_insync_replicas
                 .try_into()
                 .unwrap_or(1),
+            counters: counters.clone(),
+            lone_appends: runtime.shared((0, None)),
             awaited: runtime.shared(None),
             outdated_answers: runtime.shared(BTreeMap::new()),
         }
@@ -117,6 +126,7 @@ impl SicknessWatch {
         let mut symptoms = Symptoms {
             is_blocked: lane.check().await,
             unreachable: self.peers.unreachable(),
+            acknowledges_alone: self.acknowledges_alone(),
             min_insync_replicas: self.min_insync_replicas,
             ..Symptoms::default()
         };
@@ -217,6 +227,18 @@ impl SicknessWatch {
         let mut sidelined = self.metadata.sidelined();
         sidelined.retain(|sidelined| sidelined.broker == self.node.get());
         sidelined
+    }
+
+    fn acknowledges_alone(&self) -> bool {
+        let now = self.runtime.clock.now();
+        let count = self.counters.lone_appends.get();
+        self.lone_appends.with_now(|(known, grown_at)| {
+            if count > *known {
+                *known = count;
+                *grown_at = Some(now);
+            }
+            grown_at.is_some_and(|at| now.since(at) < LONE_APPEND_MEMORY)
+        })
     }
 
     fn is_metadata_late(&self) -> bool {

@@ -170,6 +170,12 @@ fn update_state(
             .push(MetadataRecord::BrokerRegistrationChange(change));
     }
 
+    if session.has_heartbeat
+        && let Some(last) = session.last_contact
+    {
+        session.heartbeat_interval = now.monotonic.since(last);
+    }
+
     // The heartbeat proves that the process is alive.
     session.last_contact = Some(now.monotonic);
     session.has_heartbeat = true;

@@ -95,7 +95,11 @@ fn without_sidelined(
     let name = topic.name.as_str();
     let can_serve = |replica| is_alive(replica) && online_directory(image, partition, replica);
     let serving = isr.iter().filter(|replica| can_serve(**replica)).count();
-    if serving < sidelines.replicas_needed(image, name) {
+    if serving
+        < sidelines
+            .replicas_needed(image, name)
+            .max(worst.others_needed())
+    {
         sometimes!("a sick replica stayed in an ISR that needs it");
         return None;
     }
