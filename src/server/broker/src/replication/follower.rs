@@ -511,7 +511,7 @@ impl Partition {
         );
 
         let high_watermark = HighWatermark(response.high_watermark);
-        let (is_throttled, is_restored) = self
+        let (is_throttled, was_behind, is_restored) = self
             .state
             .with(|state| {
                 state.show(log.view());
@@ -537,10 +537,9 @@ impl Partition {
                     },
                 );
 
-                let is_throttled = state.throttled.as_follower && before.is_behind();
                 let is_restored =
                     before.has_lost_records() && !state.completeness.has_lost_records();
-                (is_throttled, is_restored)
+                (state.throttled.as_follower, before.is_behind(), is_restored)
             })
             .await;
 
@@ -550,8 +549,11 @@ impl Partition {
             self.services.directory_reports.add(self.id, ());
         }
 
-        if is_throttled {
-            self.services.throttles.follower.spend(received).await;
+        let throttle = &self.services.throttles.follower;
+        if is_throttled && was_behind {
+            throttle.spend(received).await;
+        } else if is_throttled {
+            throttle.spend_in_sync(received);
         }
 
         self.sync_later(log).await;

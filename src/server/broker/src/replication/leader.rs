@@ -114,8 +114,6 @@ impl Partition {
             return Ok(answer);
         }
 
-        // followers in sync are not throttled and do not count, otherwise the throttle would never
-        // end
         let is_throttled = noted.throttles_followers && !noted.is_in_sync;
         let throttle = &self.services.throttles.leader;
         if is_throttled {
@@ -183,6 +181,10 @@ impl Partition {
                 answer.records.push(bytes.clone());
                 from_file = Some((cached.next..slice.next_offset, bytes));
             }
+        }
+
+        if noted.throttles_followers && noted.is_in_sync {
+            throttle.spend_in_sync(answer.records.iter().map(Bytes::len).sum());
         }
 
         // a leader never truncates its log, so the records are valid if this broker still leads
