@@ -24,6 +24,11 @@ use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::registration::Registration;
 
+/// How long markers and tombstones wait for a replica that is out of sync: a week. A replica that
+/// misses a tombstone keeps the deleted value. One that misses a marker keeps its transaction open,
+/// or gives it the result of the producer's next one. But the replica may never come back.
+const ABSENCE_MAX_MS: i64 = 7 * 24 * 60 * 60 * 1000;
+
 /// A partition that may be cleaned, and its measurements.
 struct Candidate {
     partition: Arc<Partition>,
@@ -407,9 +412,8 @@ impl Partition {
         })
     }
 
-    /// Begins to clean `candidate`. Markers and tombstones are removed only if `is_in_sync`: a
-    /// replica that has the records of a transaction and never gets its marker would keep it open
-    /// for ever, or give it the result of the producer's next one.
+    /// Begins to clean `candidate`. Unless `is_in_sync`, markers and tombstones stay for
+    /// [`ABSENCE_MAX_MS`] longer.
     async fn begin_cleaning(
         &self,
         candidate: &Candidate,
@@ -426,10 +430,11 @@ impl Partition {
         let mut now = self.runtime.clock.wall();
         let mut rules = candidate.rules;
         if !is_in_sync {
-            // The cleaning runs as if it were time 0, when no delete horizon has passed. The
-            // retention grows by as much, so that new horizons are the same as with the real time.
-            rules.delete_retention_ms = rules.delete_retention_ms.saturating_add(now.get());
-            now = Timestamp(0);
+            // The cleaning runs as if it were that much earlier. The retention grows by as much, so
+            // that new delete horizons are the same as with the real time.
+            let delay_ms = ABSENCE_MAX_MS.min(now.get());
+            rules.delete_retention_ms = rules.delete_retention_ms.saturating_add(delay_ms);
+            now = Timestamp(now.get() - delay_ms);
         }
 
         // the markers of transactions to be cleaned may lie after an open transaction
