@@ -1,10 +1,10 @@
-//! Finds the moves between log directories that were under way when the broker stopped, and begins
-//! them again. Milena lists its moves in a file (`moves_file.rs`). Of Apache Kafka's moves, only the
+//! Finds the moves between log directories that were under way when the broker stopped, and resumes
+//! them. Milena lists its moves in a file (`moves_file.rs`). Of Apache Kafka's moves, only the
 //! copies tell: directories whose names end with `-future`.
 //!
-//! A partial copy is not continued, because the original may have been compacted or truncated
-//! since. The clean-up that follows removes it (`stray_logs.rs`). If a replica of this node has
-//! lost its original, the copy is kept: it may have the last of the records.
+//! A partial copy of Milena's is left to its move. The clean-up that follows removes any other
+//! (`stray_logs.rs`). If a replica of this node has lost its original, the copy is kept: it may have
+//! the last of the records.
 
 use milena_log::{LogError, LogFiles, copied, names, partition_metadata};
 use milena_metadata::Image;
@@ -44,6 +44,10 @@ pub(crate) async fn resume(
             if has_log(listings, &future.original).await {
                 if future.is_from_kafka {
                     moves.add(future.id, destination).await;
+                } else if moves.keep_copy(future.id, destination, &future.name) {
+                    listings[number]
+                        .entries
+                        .retain(|entry| entry.name != future.name);
                 }
                 continue;
             }
@@ -68,10 +72,7 @@ pub(crate) async fn resume(
     let replicas = moves.under_way().await.len();
     if replicas > 0 {
         sometimes!("a start resumed a move to another log directory");
-        tracing::info!(
-            replicas,
-            "interrupted moves between log directories begin again"
-        );
+        tracing::info!(replicas, "interrupted moves between log directories go on");
     }
 }
 

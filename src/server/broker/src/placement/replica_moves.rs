@@ -10,13 +10,14 @@
 //! marker is used (`log_opening.rs`). So nothing is appended to the original once the copy may have
 //! the name.
 //!
-//! After a restart, a move begins again with step 1 (`interrupted_moves.rs`).
+//! After a restart, a move goes on with step 1 (`interrupted_moves.rs`). The copy of a compacted or
+//! tiered log begins anew, because the original may have changed below its end.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_log::{Log, LogError, LogView, copied, deletion, names};
+use milena_log::{Log, LogConfig, LogError, LogView, copied, deletion, names};
 use milena_machine::exponential_backoff;
 use milena_probe::sometimes;
 use milena_runtime::sync::{Mutex, Notify};
@@ -45,6 +46,8 @@ const FAILURES_MAX: u32 = 8;
 /// The replicas that are moving to another log directory.
 pub(crate) struct ReplicaMoves {
     under_way: Shared<BTreeMap<TopicIdPartition, Move>>,
+    /// The directories and names of the partial copies that an earlier process has left.
+    interrupted: Shared<BTreeMap<TopicIdPartition, (DirectoryId, String)>>,
     added: Notify,
     file: Mutex<MovesFile>,
 }
@@ -67,6 +70,7 @@ impl ReplicaMoves {
     pub(crate) fn new(runtime: &Runtime, directories: &LogDirectories) -> ReplicaMoves {
         ReplicaMoves {
             under_way: runtime.shared(BTreeMap::new()),
+            interrupted: runtime.shared(BTreeMap::new()),
             added: Notify::new(),
             file: Mutex::new(MovesFile::new(directories.of_metadata().disk())),
         }
@@ -111,6 +115,29 @@ impl ReplicaMoves {
             .await;
 
         self.added.notify_one();
+    }
+
+    /// Offers the partial copy `name` in `directory` to the move of `id`. Returns whether the move
+    /// takes it over.
+    pub(crate) fn keep_copy(
+        &self,
+        id: TopicIdPartition,
+        directory: DirectoryId,
+        name: &str,
+    ) -> bool {
+        if !self.is_moving(id, directory) {
+            return false;
+        }
+
+        self.interrupted.with_now(|copies| {
+            let (_, kept) = copies.entry(id).or_insert((directory, name.to_owned()));
+            kept == name
+        })
+    }
+
+    fn is_moving(&self, id: TopicIdPartition, to: DirectoryId) -> bool {
+        self.under_way
+            .with_now(|under_way| under_way.get(&id).is_some_and(|known| known.to == to))
     }
 
     /// Cancels the move of `partition`.
@@ -200,6 +227,8 @@ impl ReplicaMover {
 
     async fn run(&self) {
         while !self.registration.is_stopping() {
+            self.delete_unwanted_copies().await;
+
             let Some((id, next)) = self.moves.next().await else {
                 self.moves.added.notified().await;
                 continue;
@@ -227,6 +256,55 @@ impl ReplicaMover {
                 Err(reason) => self.retry_later(id, next, &reason).await,
             }
         }
+    }
+
+    /// Deletes the copies of interrupted moves that have been cancelled or redirected.
+    async fn delete_unwanted_copies(&self) {
+        let interrupted = &self.moves.interrupted;
+        for (id, (directory, name)) in interrupted.with_now(|copies| copies.clone()) {
+            if !self.moves.is_moving(id, directory) {
+                interrupted.with_now(|copies| copies.remove(&id));
+                delete_copy(&self.removal, self.directories.by_id(directory), &name).await;
+            }
+        }
+    }
+
+    /// The copy that an earlier process has begun in `to`. One that cannot go on is deleted.
+    async fn resume_copy(
+        &self,
+        partition: &Partition,
+        to: DirectoryId,
+        config: LogConfig,
+    ) -> Option<LogCopy> {
+        let (directory, name) = self
+            .moves
+            .interrupted
+            .with_now(|copies| copies.remove(&partition.id))?;
+        let destination = self.directories.by_id(directory);
+        let disk = destination.disk();
+        let points = destination.points();
+
+        // The process may have ended in the middle of an append, or before it marked the copy.
+        points.distrust(&name);
+        if directory == to
+            && !config.compacted
+            && !config.is_tiered
+            && let Ok((log, _)) =
+                Log::open_with(disk, points, &name, config, self.runtime.clock.wall()).await
+            && log.topic_id() == partition.id.topic_id
+            && !log.view().is_damaged()
+            && copied::mark(disk, &name).await.is_ok()
+        {
+            return Some(LogCopy {
+                log: Some(log),
+                destination: destination.clone(),
+                name,
+                is_temporary: true,
+            });
+        }
+
+        delete_copy(&self.removal, destination, &name).await;
+        None
     }
 
     async fn retry_later(&self, id: TopicIdPartition, failed: Move, reason: &str) {
@@ -293,15 +371,32 @@ impl ReplicaMover {
             return Ok(());
         }
 
-        check_space(&partition, &destination).await?;
-        let copy = LogCopy::create(&self.removal, &partition, &from, destination).await;
-        let Some(mut copy) = copy.map_err(|error| error.to_string())? else {
+        let config = partition
+            .writer
+            .lock()
+            .await
+            .as_ref()
+            .map(|log| *log.config());
+        let Some(config) = config else {
             return Ok(());
         };
 
+        let mut copy = match self.resume_copy(&partition, to, config).await {
+            Some(resumed) => resumed,
+            None => {
+                check_space(&partition, &destination).await?;
+                let created =
+                    LogCopy::create(&self.removal, &partition, &from, destination, config).await;
+                created.map_err(|error| error.to_string())?
+            }
+        };
+
         let ended = self.copy_and_switch(&mut copy, &partition).await;
-        if copy.is_temporary {
-            copy.delete(&self.removal).await;
+        let goes_on_later =
+            ended.is_ok() && self.registration.is_stopping() && self.moves.is_moving(id, to);
+        if copy.is_temporary && !goes_on_later {
+            drop(copy.log);
+            delete_copy(&self.removal, &copy.destination, &copy.name).await;
         }
 
         ended
@@ -534,23 +629,14 @@ struct LogCopy {
 }
 
 impl LogCopy {
-    /// Creates an empty copy; `None` if the original is closed.
+    /// Creates an empty copy.
     async fn create(
         removal: &LogRemoval,
         partition: &Partition,
         from: &LogDirectory,
         destination: LogDirectory,
-    ) -> Result<Option<LogCopy>, LogError> {
-        let config = partition
-            .writer
-            .lock()
-            .await
-            .as_ref()
-            .map(|log| *log.config());
-        let Some(config) = config else {
-            return Ok(None);
-        };
-
+        config: LogConfig,
+    ) -> Result<LogCopy, LogError> {
         let dir = partition.name.to_string();
         copied::unmark(from.disk(), &dir).await?;
 
@@ -560,12 +646,12 @@ impl LogCopy {
         let log = Log::create_with(disk, points, &name, partition.id.topic_id, config).await?;
         copied::mark(disk, &name).await?;
 
-        Ok(Some(LogCopy {
+        Ok(LogCopy {
             log: Some(log),
             destination,
             name,
             is_temporary: true,
-        }))
+        })
     }
 
     /// Copies some records from `view`.
@@ -623,18 +709,16 @@ impl LogCopy {
             has_more: slice.more,
         })
     }
+}
 
-    /// Deletes the copy.
-    async fn delete(&mut self, removal: &LogRemoval) {
-        self.log = None;
-        let disk = self.destination.disk();
-        let points = self.destination.points();
-        if !self.destination.has_failed()
-            && let Err(error) =
-                deletion::delete_dir(disk, points, &self.name, removal.unique(), 0).await
-        {
-            self.destination.fail(&error.to_string());
-        }
+/// Deletes the copy `name`, which is not open.
+async fn delete_copy(removal: &LogRemoval, directory: &LogDirectory, name: &str) {
+    let disk = directory.disk();
+    let points = directory.points();
+    if !directory.has_failed()
+        && let Err(error) = deletion::delete_dir(disk, points, name, removal.unique(), 0).await
+    {
+        directory.fail(&error.to_string());
     }
 }
 

@@ -188,6 +188,11 @@ impl RecoveryPoints {
         self.enter(|state| state.was_clean && state.opened.insert(dir.to_owned()))
     }
 
+    /// Notes that even a clean shutdown has not closed the log in `dir`, so that it is recovered.
+    pub fn distrust(&self, dir: &str) {
+        self.enter(|state| state.opened.insert(dir.to_owned()));
+    }
+
     /// The recovery point of the log in `dir`.
     pub fn get(&self, dir: &str) -> Offset {
         self.enter(|state| state.get(dir))
