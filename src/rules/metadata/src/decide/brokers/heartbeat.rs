@@ -180,7 +180,12 @@ fn update_state(
     session.last_contact = Some(now.monotonic);
     session.has_heartbeat = true;
     session.has_ended = false;
-    session.metadata_offset = Offset(request.current_metadata_offset);
+
+    // As in Kafka, a shutdown waits for one more heartbeat of a broker that was just unfenced.
+    session.metadata_offset = match present {
+        ControlState::Fenced => Offset(-1),
+        _ => Offset(request.current_metadata_offset),
+    };
 
     let fenced = matches!(next, ControlState::Fenced | ControlState::ShutdownNow);
     if fenced {

@@ -2,7 +2,7 @@
 //! move. It must never remove the last replica with all committed records, unless the topic allows
 //! unclean elections.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use milena_probe::sometimes;
 use milena_types::{ErrorCode, NodeId, PartitionIndex};
@@ -56,26 +56,18 @@ pub(crate) fn alter_reassignments(
         return (Decision::nothing(), rejected);
     }
 
-    let mut decision = Decision::nothing();
-    let mut seen = BTreeSet::new();
+    // Each entry is decided on the state before the request, so of two changes of a partition only
+    // the last one is written.
+    let mut changes = BTreeMap::new();
     let mut responses = Vec::with_capacity(request.topics.len());
     for topic in &request.topics {
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for requested in &topic.partitions {
-            let altered = if seen.insert((topic.name.clone(), requested.partition_index)) {
-                alter(image, settings, &topic.name, requested, may_resize)
-            } else {
-                Err(ApiError::new(
-                    ErrorCode::InvalidRequest,
-                    "Each partition must appear at most once.",
-                ))
-            };
-
-            let error = match altered {
+            let error = match alter(image, settings, &topic.name, requested, may_resize) {
                 Ok(record) => {
-                    decision
-                        .records
-                        .extend(record.map(MetadataRecord::PartitionChange));
+                    if let Some(record) = record {
+                        changes.insert((topic.name.as_str(), record.partition_id), record);
+                    }
                     None
                 }
                 Err(error) => Some(error),
@@ -99,7 +91,8 @@ pub(crate) fn alter_reassignments(
         responses,
         ..response
     };
-    (decision, response)
+    let records = changes.into_values().map(MetadataRecord::PartitionChange);
+    (Decision::of(records.collect()), response)
 }
 
 /// The record that starts, changes or cancels one reassignment. `None` if nothing changes.
@@ -145,8 +138,8 @@ fn alter(
         .filter(|replica| !target.contains(replica) && !may_have_only_copy(replica))
         .collect();
     let (dropped, isr) = match isr_without(image, topic, partition, &dropped) {
-        Ok(isr) => (dropped, isr),
-        Err(_) => (Vec::new(), partition.isr.clone()),
+        Some(isr) => (dropped, isr),
+        None => (Vec::new(), partition.isr.clone()),
     };
 
     let assignment = Assignment::towards(image, partition, &target, &dropped);
@@ -189,24 +182,8 @@ fn cancel(
     }
 
     let before = Assignment::before(partition);
-    let impossible = |why: &str| {
-        let message = format!(
-            "Unable to revert partition assignment for {}:{index} because {why}.",
-            topic.name
-        );
-        Err(ApiError::new(ErrorCode::InvalidReplicaAssignment, message))
-    };
-
-    let isr = match isr_without(image, topic, partition, &partition.adding) {
-        Ok(isr) => isr,
-        Err(0) => Vec::new(),
-        Err(left) => {
-            sometimes!("a reassignment could not be cancelled");
-            return impossible(&format!(
-                "only {left} of the original replicas are in sync: try again later"
-            ));
-        }
-    };
+    let mut isr = partition.isr.clone();
+    isr.retain(|replica| !partition.adding.contains(replica));
 
     let may_lead = |replica: &NodeId| {
         image.is_active(*replica) && online_directory(image, partition, *replica)
@@ -218,7 +195,12 @@ fn cancel(
         .any(|replica| partition.elr.contains(replica));
     let can_elect_uncleanly = allows_unclean && replica_ids.iter().any(may_lead);
     if isr.is_empty() && !has_all_records && !can_elect_uncleanly {
-        return impossible("it would require an unclean leader election");
+        let message = format!(
+            "Unable to revert partition assignment for {}:{index} because it would require an \
+             unclean leader election.",
+            topic.name
+        );
+        return Err(ApiError::new(ErrorCode::InvalidReplicaAssignment, message));
     }
 
     sometimes!("a reassignment was cancelled");
@@ -233,14 +215,13 @@ fn cancel(
     ))
 }
 
-/// The ISR without `removed`, if the acknowledged records stay on enough replicas. Otherwise the
-/// number of remaining members.
+/// The ISR without `removed`, if the acknowledged records stay on enough replicas.
 fn isr_without(
     image: &Image,
     topic: &Topic,
     partition: &Partition,
     removed: &[NodeId],
-) -> Result<Vec<NodeId>, usize> {
+) -> Option<Vec<NodeId>> {
     let stays = |replica: &NodeId| !removed.contains(replica);
     let isr: Vec<NodeId> = partition.isr.iter().copied().filter(stays).collect();
     let replicas = partition.replicas.iter().copied().filter(stays).count();
@@ -248,11 +229,7 @@ fn isr_without(
     let min_isr = image.min_insync_replicas(topic.name.as_str()).min(replicas);
     let is_unchanged = isr.len() == partition.isr.len();
     let has_enough = !isr.is_empty() && isr.len() >= min_isr;
-    if is_unchanged || has_enough {
-        Ok(isr)
-    } else {
-        Err(isr.len())
-    }
+    (is_unchanged || has_enough).then_some(isr)
 }
 
 fn change(

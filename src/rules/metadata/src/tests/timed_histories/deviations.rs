@@ -12,7 +12,6 @@ pub(super) const DEVIATIONS: &[Deviation] = &[
     ("does not take replicas that a reassignment", skips_adding),
     ("cancelling a reassignment needs", cancels_without_isr),
     ("a new target replaces", replaces_target),
-    ("counts the heartbeat that unfences", stops_sooner),
     ("only while one of its replicas can lead", waits_for_leader),
     ("changes a partition once", changes_once),
 ];
@@ -74,6 +73,7 @@ fn waits_for_min_isr(found: &Difference<'_>) -> bool {
     let replicas = found.kafka.numbers("replicas").len();
     let needed = replicas.min(found.kafka.get("min-isr").parse().unwrap());
     is_moving(&found.milena)
+        && !found.step.has("cancel")
         && !is_moving(&found.kafka)
         && found.kafka.numbers("isr").len() < needed
 }
@@ -137,28 +137,6 @@ fn replaces_target(found: &Difference<'_>) -> bool {
         found.milena.numbers("isr").len() >= in_sync.min(min_isr).min(replicas.len())
     };
     is_moving(&found.before) && replicas.starts_with(&target) && has_records
-}
-
-fn stops_sooner(found: &Difference<'_>) -> bool {
-    let is_sooner = |key: &str| {
-        let shutdown = format!("{key}=up stopping");
-        let was_just_unfenced = |broker: &str| {
-            let mut since = found
-                .earlier
-                .iter()
-                .rev()
-                .take_while(|line| !line.contains(&shutdown));
-            let heartbeat = since.find(|line| is_heard(line, broker));
-            heartbeat.is_some_and(|line| line.contains(&format!("broker {broker}=up")))
-        };
-        found.kafka.get(key) == "up stopping"
-            && found.milena.get(key) == "fenced stopping"
-            && ["1", "2", "3", "4"].into_iter().any(was_just_unfenced)
-    };
-
-    let mut keys = found.keys();
-    keys.remove("answer");
-    !keys.is_empty() && keys.into_iter().all(is_sooner)
 }
 
 fn waits_for_leader(found: &Difference<'_>) -> bool {
