@@ -1,11 +1,17 @@
 //! The seeds whose focus is replication: more partitions, whose leaders and replicas change often.
 
-use milena_world::{Salt, Stream};
+use milena_world::{Ratio, Salt, Stream};
 
 use super::cascades::add_cascades;
 use super::pick;
 use super::subject::{Records, Subject};
+use crate::fault::FaultSchedule;
+use crate::fault::disk::old_disk;
+use crate::plan::act::{MOVE_DIRECTORY, REASSIGN};
 use crate::plan::{Made, Mode, Plan};
+
+/// How many seeds have a disk that goes back in time.
+const OLD_DISKS: Ratio = Ratio::new(1, 8);
 
 pub(super) const SUBJECT: Subject = Subject {
     usual_nodes: 3,
@@ -65,4 +71,28 @@ fn draw(plan: &mut Plan) {
     }
 
     add_cascades(plan);
+    add_old_disk(plan);
+}
+
+/// Replaces the faults of the brokers in some seeds. A second broken replica could leave none to
+/// compare the old one with.
+fn add_old_disk(plan: &mut Plan) {
+    let random = &mut Stream::new(plan.seed, Salt::Faults, "old disks");
+    if plan.min_insync_replicas() < 2 || !random.chance(OLD_DISKS) {
+        return;
+    }
+
+    // A second copy of a log that has moved since would need an operator.
+    plan.acts
+        .retain(|act| ![REASSIGN, MOVE_DIRECTORY].contains(&act.kind.as_str()));
+
+    plan.faults.clear();
+    (old_disk::FAMILY.draw)(&mut FaultSchedule {
+        random,
+        duration_us: plan.safety_ms * 1_000,
+        clients: plan.clients,
+        nodes: plan.nodes,
+        intensity: 1,
+        faults: &mut plan.faults,
+    });
 }

@@ -115,6 +115,10 @@ pub(super) async fn must_serve(
     core: &BTreeSet<usize>,
     tp: PlanPartition,
 ) -> bool {
+    if context.cluster.awaits_comparison(tp).await {
+        return false;
+    }
+
     // partitions that are not created yet or are moving may need the missing node. Usually any two
     // of three nodes have all committed records; if a lone leader may acknowledge, it may be the
     // missing one

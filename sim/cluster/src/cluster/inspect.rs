@@ -66,6 +66,32 @@ impl Cluster {
         .await
     }
 
+    /// Whether the only eligible replica of `tp` on a node that is not away is unconfirmed, as far
+    /// as its own broker knows. It then waits for a second one, as it would in Apache Kafka.
+    pub async fn awaits_comparison(&self, tp: PlanPartition) -> bool {
+        let away = self.away();
+        let is_present = |id: &&NodeId| away.iter().all(|node| i32::from(*node) + 1 != id.get());
+
+        for member in self.members().filter(|member| !member.is_away()) {
+            if let Some(snapshot) = member.snapshot().await
+                && let Some(topic) = snapshot.image.topic(&tp.topic_name())
+                && let Some(partition) = topic.partition(tp.index())
+                && let [only] = Vec::from_iter(
+                    partition
+                        .isr
+                        .iter()
+                        .chain(&partition.elr)
+                        .filter(is_present),
+                )[..]
+                && only.get() == i32::from(member.index) + 1
+                && partition.unconfirmed().contains(only)
+            {
+                return true;
+            }
+        }
+        false
+    }
+
     async fn of_partition(
         &self,
         tp: PlanPartition,

@@ -760,6 +760,31 @@ impl Cluster {
         });
     }
 
+    /// The paths and contents of all files on the disk that the fault acts on.
+    pub(crate) fn copy_disk(&self) -> Vec<(String, Vec<u8>)> {
+        let disk = self.disk();
+        let with_contents = |path: String| disk.contents(&path).map(|bytes| (path, bytes));
+        disk.files().into_iter().filter_map(with_contents).collect()
+    }
+
+    /// Puts that disk back to `copy`, except for the metadata log: a voter that has forgotten its
+    /// vote may vote twice.
+    pub(crate) fn restore_disk(&self, copy: Vec<(String, Vec<u8>)>) {
+        let is_metadata = |(path, _): &(String, Vec<u8>)| path.starts_with(METADATA);
+        let current = self.copy_disk().into_iter().filter(is_metadata);
+        let old = copy.into_iter().filter(|file| !is_metadata(file));
+
+        let disk = self.disk();
+        disk.replace();
+        for (path, bytes) in current.chain(old) {
+            disk.write_durable(&path, &bytes);
+        }
+        self.limit_disk(&disk);
+
+        let now = self.world.now();
+        self.member(|member| member.new_disk_at = Some(now));
+    }
+
     /// Stops `node` cleanly and checks what it has left on its disks. Returns why it ended.
     async fn stop_node(&self, node: milena_node::Node) -> String {
         let Some(broker) = node.broker() else {

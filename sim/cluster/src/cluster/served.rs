@@ -53,6 +53,12 @@ impl Cluster {
     pub(super) fn properties(&self, start: u64) -> String {
         let mut text = self.plan.properties_on(&self.hosts, self.index, start);
         self.member(|member| text.push_str(&member.added_properties));
+
+        // The faults of saved plans and scenarios are timed for this session.
+        let session_keys = ["broker.heartbeat.interval.ms", "broker.session.timeout.ms"];
+        if !session_keys.iter().any(|key| text.contains(key)) {
+            text.push_str("\nbroker.session.timeout.ms=3000\n");
+        }
         text
     }
 

@@ -110,6 +110,7 @@ static TABLE: &[&Family] = &[
     &tiering::STEP_FAULTS,
     &disk::tamper::FAMILY,
     &process::unregister::FAMILY,
+    &disk::old_disk::FAMILY,
 ];
 
 fn kinds() -> impl Iterator<Item = &'static Kind> {

@@ -534,12 +534,6 @@ impl Plan {
             text.push_str(&format!("{key}={value}\n"));
         }
 
-        // The faults of saved plans and scenarios are timed for this session.
-        let session_keys = ["broker.heartbeat.interval.ms", "broker.session.timeout.ms"];
-        if !knobs.is_some_and(|knobs| session_keys.iter().any(|key| knobs.has(key))) {
-            text.push_str("broker.session.timeout.ms=3000\n");
-        }
-
         text.push_str(&self.group_properties(knobs));
         self.with_queue_properties(self.with_transaction_properties(text))
     }

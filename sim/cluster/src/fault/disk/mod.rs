@@ -9,6 +9,7 @@ pub(super) mod journal;
 pub mod lost_journal;
 pub(super) mod lying_sync;
 pub(super) mod misdirect;
+pub mod old_disk;
 pub(super) mod one_file;
 pub mod replaced_disk;
 pub(super) mod rot;

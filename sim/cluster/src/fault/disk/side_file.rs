@@ -143,16 +143,9 @@ async fn strike(cluster: Cluster, args: Loss, reach: Reach) {
     let old = contents(&disk, args.file);
     cluster.world.sleep(args.age_us).await;
 
-    if args.end == End::Stop && !cluster.is_healed() && cluster.stop(STOP_MAX) {
-        let until = cluster.world.now() + STOP_MAX;
-        while cluster.node.is_up() && cluster.world.now() < until {
-            cluster.world.sleep(POLL_INTERVAL).await;
-        }
-    }
-    if cluster.is_healed() || !cluster.has_run() {
+    if !end_process(&cluster, args.end, args.down_us).await {
         return;
     }
-    cluster.kill(args.down_us);
 
     let mut files = contents(&disk, args.file);
     if reach == Reach::Derived {
@@ -196,6 +189,22 @@ async fn strike(cluster: Cluster, args: Loss, reach: Reach) {
             cluster.did("lost-side-file");
         }
     }
+}
+
+/// Takes the node `down`. Returns false if it is too early or too late to change its files.
+pub(super) async fn end_process(cluster: &Cluster, end: End, down: Duration) -> bool {
+    if end == End::Stop && !cluster.is_healed() && cluster.stop(STOP_MAX) {
+        let until = cluster.world.now() + STOP_MAX;
+        while cluster.node.is_up() && cluster.world.now() < until {
+            cluster.world.sleep(POLL_INTERVAL).await;
+        }
+    }
+    if cluster.is_healed() || !cluster.has_run() {
+        return false;
+    }
+
+    cluster.kill(down);
+    true
 }
 
 /// The files of one kind, by path.

@@ -1,0 +1,229 @@
+"""Operators of replicas fare at least as well as on Apache Kafka."""
+
+import json
+import shutil
+import signal
+import time
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+from confluent_kafka import Producer
+from harness import programs
+from harness.cluster import CLUSTER_ID, Cluster
+from harness.lab import Process, Settings, run
+from harness.servers import Servers
+from harness.waiting import PATIENCE_SECONDS, until, until_equal
+from twin.link import Link, errors, request
+from twin.schema import Message
+
+BROKER = 4
+MOVE_RATE = "replica.alter.log.dirs.io.max.bytes.per.second"
+
+
+class Brokers(Servers):
+    """Node 1 is the only controller, so the others can all be down. Their topic is `t`."""
+
+    def voters(self) -> list[str]:
+        return super().voters()[:1]
+
+    def basics(self, node: int) -> dict[str, object]:
+        only_broker = {"process.roles": "broker", "listeners": f"PLAINTEXT://127.0.0.1:{self.ports[node]}"}
+        return {**super().basics(node), "http.listeners": "", **(only_broker if node > 1 else {})}
+
+    def ask(self, api: str, node: int = 1, /, **fields: object) -> Message:
+        with closing(Link(self.ports[node])) as link:
+            return link.exchange(request(api, **fields))
+
+    def milena(self, *arguments: str) -> str:
+        return run([programs.milena(), *arguments, "-b", f"127.0.0.1:{self.ports[1]}"], check=arguments[0] != "doctor")
+
+    def create(self, replicas: list[int], min_isr: int) -> None:
+        topic = {
+            "Name": "t",
+            "NumPartitions": -1,
+            "ReplicationFactor": -1,
+            "Assignments": [{"PartitionIndex": 0, "BrokerIds": replicas}],
+            "Configs": [{"Name": "min.insync.replicas", "Value": str(min_isr)}],
+        }
+        assert not errors(self.ask("CreateTopics", Topics=[topic]))
+        until("the topic exists", self.partition)
+
+    def configure(self, kind: int, name: str, settings: Settings) -> None:
+        configs = [{"Name": key, "Value": str(value)} for key, value in settings.items()]
+        assert not errors(self.ask("IncrementalAlterConfigs", Resources=[{"ResourceType": kind, "ResourceName": name, "Configs": configs}]))
+
+    def reassign(self, *targets: list[int] | None) -> set[int]:
+        partitions = [{"PartitionIndex": 0, "Replicas": target} for target in targets]
+        return errors(self.ask("AlterPartitionReassignments", Topics=[{"Name": "t", "Partitions": partitions}]))
+
+    def partition(self) -> Any:
+        [topic] = self.ask("Metadata", Topics=[{"Name": "t"}], AllowAutoTopicCreation=False)["Topics"]
+        return next(iter(topic["Partitions"]), None)
+
+    def until_in_sync(self, *nodes: int) -> None:
+        until_equal("the ISR", lambda: sorted(self.partition()["IsrNodes"]), list(nodes))
+
+    def until_listed(self, *nodes: int) -> None:
+        until_equal("the brokers", lambda: {broker["NodeId"] for broker in self.ask("Metadata", Topics=[])["Brokers"]}, set(nodes))
+
+    def write(self, numbers: range, size: int = 1) -> None:
+        failures: list[object] = []
+        producer = Producer({"bootstrap.servers": self.bootstrap(), "enable.idempotence": True, "log_level": 0})
+        for number in numbers:
+            producer.produce("t", str(number).ljust(size), on_delivery=lambda error, _: failures.append(error))
+        assert producer.flush(PATIENCE_SECONDS) == 0
+        assert not any(failures)
+
+    def read(self) -> list[int]:
+        return [int(number) for number in self.milena("consume", "t", "--from", "beginning", "--exit").split()]
+
+    def volume(self, node: int) -> Path:
+        return self.lab.folder / str(node)
+
+    def take_snapshot(self, node: int) -> None:
+        self.processes[node].process.send_signal(signal.SIGSTOP)
+        run(["cp", "-a", self.volume(node), self.lab.folder / "snapshot"], check=False)
+        self.processes[node].process.send_signal(signal.SIGCONT)
+
+    def start_from_snapshot(self, node: int) -> None:
+        shutil.rmtree(self.volume(node))
+        (self.lab.folder / "snapshot").rename(self.volume(node))
+        self.start(node)
+
+
+@pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL], ids=["stopped", "killed"])
+def test_a_broker_with_an_old_volume_erases_nothing(server: str, how: signal.Signals) -> None:
+    with Brokers(server, nodes=3) as cluster:
+        cluster.create([2, 3], min_isr=2)
+        cluster.write(range(100))
+        cluster.take_snapshot(3)
+        cluster.write(range(100, 200))
+
+        cluster.processes[3].kill(how)
+        cluster.until_listed(1, 2)
+        cluster.processes[2].kill(how)
+        cluster.until_listed(1)
+
+        cluster.start_from_snapshot(3)
+        cluster.until_listed(1, 3)
+        cluster.start(2)
+        cluster.until_in_sync(2, 3)
+        until_equal("the records", cluster.read, list(range(200)))
+
+
+def test_committed_records_that_the_only_eligible_replica_lacks_are_set_aside() -> None:
+    with Brokers(programs.milena(), nodes=3) as cluster:
+        cluster.create([2, 3], min_isr=1)
+        cluster.write(range(100))
+        cluster.take_snapshot(3)
+        cluster.write(range(100, 200))
+        cluster.processes[2].kill(signal.SIGTERM)
+        cluster.processes[3].kill(signal.SIGTERM)
+
+        cluster.start_from_snapshot(3)
+        cluster.start(2)
+        cluster.until_in_sync(2, 3)
+
+        rescued = run([programs.milena(), "cluster", "aside", "read", cluster.volume(2) / "t-0"])
+        assert [int(json.loads(line)["value"]) for line in rescued.splitlines()] == list(range(100, 200))
+        assert "committed records were set aside" in cluster.log(2)
+        assert "broker 2 has set aside 100 committed records" in cluster.milena("doctor")
+
+
+@pytest.mark.parametrize("new_name", ["replication-offset-checkpoint.unreadable", "../removed"])
+def test_a_recreated_topic_gets_a_leader_without_the_high_watermarks(server: str, new_name: str) -> None:
+    with Brokers(server, nodes=3) as cluster:
+        cluster.create([2, 3], min_isr=1)
+        cluster.write(range(1))
+        cluster.processes[3].kill(signal.SIGTERM)
+
+        cluster.processes[2].process.send_signal(signal.SIGSTOP)
+        assert not errors(cluster.ask("DeleteTopics", Topics=[{"Name": "t"}], TimeoutMs=10_000))
+        cluster.create([2, 3], min_isr=1)
+        cluster.processes[2].kill()
+        (cluster.volume(2) / "replication-offset-checkpoint").rename(cluster.volume(2) / new_name)
+
+        cluster.start(2)
+        cluster.start(3)
+        cluster.until_in_sync(2, 3)
+
+
+def test_a_pause_of_six_seconds_moves_no_leader(server: str) -> None:
+    with Brokers(server, nodes=2) as cluster:
+        cluster.create([2, 1], min_isr=1)
+        cluster.write(range(1))
+        before = cluster.partition()
+
+        cluster.processes[2].process.send_signal(signal.SIGSTOP)
+        time.sleep(6)
+        cluster.processes[2].process.send_signal(signal.SIGCONT)
+
+        cluster.write(range(1, 2))
+        assert cluster.partition() == before
+
+
+def test_a_move_can_be_cancelled_while_an_old_replica_is_down(server: str) -> None:
+    with Brokers(server, nodes=4) as cluster:
+        cluster.create([1, 2], min_isr=2)
+        cluster.processes[2].kill(signal.SIGTERM)
+        cluster.processes[4].kill(signal.SIGTERM)
+        assert not cluster.reassign([3, 4])
+        cluster.until_in_sync(1, 3)
+
+        assert not cluster.reassign(None)
+        until_equal("the replicas", lambda: cluster.partition()["ReplicaNodes"], [1, 2])
+
+        # Of two targets in one request, the last one counts.
+        assert not cluster.reassign([1, 2, 4], [1, 2, 3])
+        until_equal("the replicas", lambda: cluster.partition()["ReplicaNodes"], [1, 2, 3])
+
+
+class TwoDisks(Brokers):
+    def basics(self, node: int) -> dict[str, object]:
+        return {**super().basics(node), "log.dirs": f"{self.directory}/a,{self.directory}/b"}
+
+
+@pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL], ids=["stopped", "killed"])
+def test_a_move_between_disks_keeps_its_progress_through_a_restart(server: str, how: signal.Signals) -> None:
+    with TwoDisks(server) as node:
+        node.create([1], min_isr=1)
+        node.write(range(40), size=100_000)
+        [target] = [node.lab.folder / disk for disk in "ab" if not (node.lab.folder / disk / "t-0").exists()]
+
+        node.configure(BROKER, "1", {MOVE_RATE: 1000})
+        assert not errors(node.ask("AlterReplicaLogDirs", Dirs=[{"Path": str(target), "Topics": [{"Name": "t", "Partitions": [0]}]}]))
+        [segment] = until("a part is copied", lambda: [file for file in target.glob("*-future/*.log") if file.stat().st_size])
+        begun = node.lab.folder / "begun"
+        begun.hardlink_to(segment)
+
+        node.processes[1].kill(how)
+        node.start(1)
+        node.wait(1)
+        node.configure(BROKER, "1", {MOVE_RATE: 10**9})
+        until("the move ends", (target / "t-0").exists)
+        assert begun.samefile(target / "t-0" / segment.name)
+        until_equal("the records", node.read, list(range(40)))
+
+
+def test_a_lone_node_that_gets_company_names_the_offsets_with_one_copy() -> None:
+    """On Apache Kafka a lone node has no groups until its operator asks for the same single copy."""
+    cluster = Brokers(programs.milena(), nodes=2)
+    with cluster.lab as lab:
+        for node in cluster.ports:
+            shutil.rmtree(cluster.volume(node))
+
+        flags = [f"--data={cluster.volume(1)}", f"--listen=127.0.0.1:{cluster.ports[1]}", "--set=http.listeners="]
+        alone = Process(lab, "alone", [programs.milena(), "serve", *flags])
+        alone.until_printed(Cluster.READY)
+        until("groups work", lambda: not errors(cluster.ask("FindCoordinator", CoordinatorKeys=["g"])))
+        share_key = f"g:{CLUSTER_ID}:0"
+        until("queues work", lambda: not errors(cluster.ask("FindCoordinator", KeyType=2, CoordinatorKeys=[share_key])))
+        cluster_id = cluster.ask("Metadata", Topics=[])["ClusterId"]
+        run([programs.milena(), "format", f"--cluster-id={cluster_id}", "--config", cluster.file(2)])
+        alone.kill(signal.SIGTERM)
+
+        with cluster:
+            cluster.until_listed(1, 2)
+            assert "__consumer_offsets (1), __share_group_state (1)" in cluster.milena("doctor")
