@@ -430,11 +430,7 @@ impl Partition {
         let mut now = self.runtime.clock.wall();
         let mut rules = candidate.rules;
         if !is_in_sync {
-            // The cleaning runs as if it were that much earlier. The retention grows by as much, so
-            // that new delete horizons are the same as with the real time.
-            let delay_ms = ABSENCE_MAX_MS.min(now.get());
-            rules.delete_retention_ms = rules.delete_retention_ms.saturating_add(delay_ms);
-            now = Timestamp(now.get() - delay_ms);
+            (now, rules.delete_retention_ms) = delay_removals(now, rules.delete_retention_ms);
         }
 
         // the markers of transactions to be cleaned may lie after an open transaction
@@ -497,5 +493,27 @@ fn rules(settings: &TopicConfig) -> CleanRules {
         min_lag_ms: settings.min_compaction_lag_ms,
         max_lag_ms: settings.max_compaction_lag_ms,
         delete_retention_ms: settings.delete_retention_ms,
+    }
+}
+
+/// The time and the retention with which a cleaning removes markers and tombstones
+/// [`ABSENCE_MAX_MS`] later. New delete horizons are their sum, and so do not change.
+fn delay_removals(now: Timestamp, delete_retention_ms: i64) -> (Timestamp, i64) {
+    let delay_ms = ABSENCE_MAX_MS.min(now.get());
+    (
+        Timestamp(now.get() - delay_ms),
+        delete_retention_ms.saturating_add(delay_ms),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tombstones_wait_a_week_for_a_missing_replica() {
+        const DAY_MS: i64 = 86_400_000;
+        let delayed = delay_removals(Timestamp(100 * DAY_MS), DAY_MS);
+        assert_eq!(delayed, (Timestamp(93 * DAY_MS), 8 * DAY_MS));
     }
 }
