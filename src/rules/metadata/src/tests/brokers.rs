@@ -1250,7 +1250,9 @@ fn a_broker_whose_process_ended_is_fenced_early() {
         !world.controller.process_ended(NodeId(1), first, world.now),
         "the report is not new"
     );
-    world.pass(SESSION / 4 - Duration::from_millis(1));
+
+    // Its heartbeats were a second apart.
+    world.pass(Duration::from_millis(1499));
     assert_eq!(
         world.partition("t", 0).leader,
         Some(NodeId(1)),

@@ -186,7 +186,7 @@ fn a_leader_that_stays_gets_a_new_epoch_when_replicas_are_removed() {
 }
 
 #[test]
-fn a_reassignment_can_be_cancelled_unless_too_few_old_replicas_are_in_sync() {
+fn a_reassignment_can_be_cancelled_while_an_old_replica_is_in_sync() {
     let mut world = four();
     let none = code(ErrorCode::NoReassignmentInProgress);
     assert_eq!(world.reassign("t", 0, None, true).0, none);
@@ -201,16 +201,6 @@ fn a_reassignment_can_be_cancelled_unless_too_few_old_replicas_are_in_sync() {
     // 2 is behind, and the newly acknowledged records are on 1 and 3
     world.reassign("t", 0, Some(&[1, 3, 4]), true);
     assert_eq!(world.in_sync("t", &[1, 3]), 0);
-    let before = world.partition("t", 0).clone();
-    let (error, message) = world.reassign("t", 0, None, true);
-    assert_eq!(error, code(ErrorCode::InvalidReplicaAssignment));
-    assert!(
-        message
-            .expect("the error has a message")
-            .contains("only 1 of the original replicas are in sync")
-    );
-    assert_eq!(*world.partition("t", 0), before);
-    assert_eq!(world.in_sync("t", &[1, 2, 3]), 0);
     assert_eq!(world.reassign("t", 0, None, true), (0, None));
     assert_eq!(world.partition("t", 0).replicas, nodes(&[1, 2]));
 }

@@ -319,7 +319,7 @@ impl Partition {
     fn report_set_aside(&self, committed: Range<Offset>) {
         sometimes!("a follower set committed records aside");
         let count = committed.end.get().abs_diff(committed.start.get());
-        self.services.counters.set_aside_records.add(count);
+        self.services.counters.set_aside_records.inc_by(count);
 
         tracing::error!(
             partition = %self.name,
