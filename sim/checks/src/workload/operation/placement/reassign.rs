@@ -16,7 +16,7 @@ use milena_world::{Ratio, Salt, Stream};
 use crate::observation::Observation;
 use crate::plan::act::REASSIGN;
 use crate::plan::typed::arguments;
-use crate::plan::{Fault, Plan, PlanPartition};
+use crate::plan::{DataLoss, Fault, Plan, PlanPartition};
 use crate::workload::operation::{Operation, performed_by};
 use crate::workload::{RunContext, call_any_broker, client};
 
@@ -84,7 +84,13 @@ async fn run(context: RunContext, runtime: Runtime, args: ReassignArgs) {
     }
 
     send(&context, &runtime, tp, Some(brokers(plan, args.order))).await;
-    if args.back_us > 0 {
+
+    // A cancellation may leave records on one disk, which must then keep them.
+    let loses_records = plan
+        .faults
+        .iter()
+        .any(|fault| fault.data_loss() >= DataLoss::Corruption);
+    if args.back_us > 0 && !loses_records {
         runtime.sleep(Duration::from_micros(args.back_us)).await;
         send(&context, &runtime, tp, None).await;
     }
