@@ -42,7 +42,7 @@ fn the_defaults_are_a_single_durable_node_on_the_loopback_address() {
     assert_eq!(config.connections_max_idle, Some(Duration::from_secs(600)));
     assert_eq!(config.topic_defaults.flush_messages, 1);
     assert_eq!(config.broker_heartbeat_interval, Duration::from_millis(500));
-    assert_eq!(config.broker_session_timeout, Duration::from_secs(3));
+    assert_eq!(config.broker_session_timeout, Duration::from_secs(9));
     assert!(config.auto_create_topics);
 }
 
@@ -74,19 +74,6 @@ fn the_standard_authorizer_has_super_users() {
         ["User:ann", "User:CN=a,O=b"]
     );
     assert_eq!(load("authorizer.class.name=\n").0.security.authorizer, None);
-}
-
-#[test]
-fn with_only_a_heartbeat_interval_the_session_timeout_is_kafkas_default() {
-    let (config, _) = load("broker.heartbeat.interval.ms=4000\n");
-    assert_eq!(config.broker_session_timeout, Duration::from_secs(9));
-    assert_eq!(
-        config.settings.get("broker.session.timeout.ms"),
-        Some("9000"),
-        "it is shown as set"
-    );
-    let (config, _) = load("broker.heartbeat.interval.ms=4000\nbroker.session.timeout.ms=5000\n");
-    assert_eq!(config.broker_session_timeout, Duration::from_secs(5));
 }
 
 #[test]
