@@ -85,6 +85,19 @@ def _is_short_of_target(scene: Scene) -> bool:
     return _below(scene.kafka, f"{sender}.Assignment") != _below(scene.kafka, f"{sender}.TargetAssignment")
 
 
+def _has_unannounced_leader(scene: Scene) -> bool:
+    """Whether a classic group of several members has been stable since it was a KIP-848 group."""
+    for facts in reversed(scene.earlier):
+        if facts.get("state.Classic.Groups[g].GroupState") != "Stable":
+            return facts is not scene.earlier[-1] and len(facts.get("state.Consumer.Groups[g].Members", [])) > 1
+    return False
+
+
+def _is_stranger_in_empty_group(scene: Scene) -> bool:
+    is_refused = scene.kafka.get(f"JoinGroup[{_member(scene)}].ErrorCode") == Error.UNKNOWN_MEMBER_ID
+    return is_refused and scene.milena[scene.path.replace("ErrorCode", "GroupState")] == "Empty"
+
+
 def _is_downgrade_while_reconciling(scene: Scene) -> bool:
     return scene.earlier[-1].get("state.Consumer.Groups[g].GroupState") == "Reconciling"
 
@@ -206,6 +219,12 @@ FREE = [
         after="leave|beat",
         parts=True,
     ),
+    Known(
+        "any member may lead after a downgrade, and only the leader's join begins a rebalance",
+        r"^join JoinGroup\[\w+\].Waits",
+        only_if=_has_unannounced_leader,
+        parts=True,
+    ),
     Known("an assignor may choose the owners", r" Owners:", parts=True),
 ]
 
@@ -213,7 +232,6 @@ LISTED = [
     Known("flush.messages (log.flush", r"Configs\[flush.messages\]"),
     Known("max.decompressed.message.bytes limits", r"Configs\[max.decompressed.message.bytes\]"),
     Known("the stored start offset of a share partition moves", r"state.Queue.*StartOffset", after=r"take"),
-    Known("in DescribeShareGroupOffsets a partition has", r"state.Queue.*Lag: kafka -\d+, milena 0"),
     Known(
         "a KIP-848 group with only classic members",
         r"^join state.Classic.*GroupState: kafka 'Stable', milena 'Preparing",
@@ -224,6 +242,12 @@ LISTED = [
         "a classic group that becomes a KIP-848 group",
         r"^beat state.Consumer.*GroupState: kafka '\w+', milena 'Assigning",
         only_if=_is_upgrade_with_wrong_targets,
+        parts=True,
+    ),
+    Known(
+        "an empty KIP-848 or streams group outlasts a JoinGroup",
+        r"^join state.(Consumer|Streams).Groups\[g\].ErrorCode: kafka 69, milena 0",
+        only_if=_is_stranger_in_empty_group,
         parts=True,
     ),
     Known("a KIP-848 heartbeat with a member epoch", r"ConsumerGroupHeartbeat.ErrorCode: kafka 69, milena 25"),
@@ -258,7 +282,6 @@ LISTED = [
         r"AbortedTransactions: kafka \['",
         only_if=_has_all_needed_aborts,
     ),
-    Known("DescribeConfigs shows the defaults of log.retention.hours and", r"(retention|segment).ms\].Synonyms.*hours"),
     Known(
         "fields without a meaning may have other values: those beside an error, and",
         r"(AbortedTransactions|ProtocolName|LogStartOffset): .* beside error",
@@ -305,21 +328,12 @@ LISTED = [
         parts=True,
     ),
     Known(
-        "a share reply may name partitions without news, and split the same records",
-        r"ShareAcknowledge.Responses: kafka \[\]",
+        "a share reply may", r"ShareFetch.*\.AcquiredRecords"
     ),
     Known(
-        "a share reply may name partitions without news, and split the same records", r"ShareFetch.*\.AcquiredRecords"
-    ),
-    Known(
-        "a share reply may name partitions without news, and split the same records",
+        "a share reply may",
         r"ShareFetch.*\.Records:",
         only_if=_has_all_acquired_records,
-    ),
-    Known(
-        "a share reply may name partitions without news, and split the same records",
-        r"ShareFetch.Responses: kafka \[\]",
-        after=r"most=0[^;]*$",
     ),
     Known(
         "a batch of a transaction is accepted if it has the next sequence",
@@ -366,11 +380,6 @@ LISTED = [
         only_if=_is_sync_of_leaving_member,
     ),
     Known(
-        "a request may begin once the earlier Produce requests of its connection",
-        r"^burst ListOffsets.*\.Offset:",
-        is_race=True,
-    ),
-    Known(
         "a share partition skips deleted records within the fetch that meets them",
         r"^take ShareFetch.(Deliveries: kafka '',|Responses: kafka \[\])",
         after=r"delete_records",
@@ -386,12 +395,6 @@ LISTED = [
         "a fetch that names and forgets the last partition of its session gets no",
         r"^fetch_more Fetch.Responses: .*milena \[\]",
         after=r"forget=[^;]*$",
-    ),
-    Known(
-        "a share fetch reads MaxRecords offsets from the first available record, so",
-        r"ShareFetch.Deliveries: kafka '(.+) .*', milena '\1'",
-        after=r"take.*(release|epoch=-1)",
-        parts=True,
     ),
     Known(
         "before version 4, TxnOffsetCommit outside of a transaction gets",

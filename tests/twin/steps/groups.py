@@ -44,6 +44,7 @@ def join(
     def joined(reply: Message) -> None:
         if reply["ErrorCode"] == Error.UNKNOWN_MEMBER_ID:
             actor.id = None
+            client.publish_groups()
         elif reply["ErrorCode"] in (0, Error.MEMBER_ID_REQUIRED):
             actor.learn(reply["MemberId"], reply["GenerationId"])
             ids = [other["MemberId"] for other in reply["Members"]]

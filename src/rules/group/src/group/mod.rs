@@ -139,8 +139,16 @@ impl Group {
             return decision.reply(join.token, reply);
         }
 
+        let member_id = &join.request.member_id;
+        if self.typed.is_some() && !member_id.is_empty() {
+            return decision.reply(
+                join.token,
+                join_error(member_id, ErrorCode::UnknownMemberId),
+            );
+        }
+
         // A client without an id begins the classic group, even if it is refused.
-        if !self.classic.is_recorded && join.request.member_id.is_empty() {
+        if !self.classic.is_recorded && member_id.is_empty() {
             self.record_as_classic(decision);
         }
         self.classic.join(decision, join);
