@@ -33,8 +33,6 @@ class Known:
     only_if: Callable[[Scene], bool] = lambda _: True
     # Whether the states differ afterwards, so that the comparison ends.
     parts: bool = False
-    # Whether Milena may give either answer, so that a replay must allow it, too.
-    is_race: bool = False
 
     def explains(self, scene: Scene) -> bool:
         return bool(
@@ -45,14 +43,6 @@ class Known:
 def _is_raised_to_log_start(scene: Scene) -> bool:
     log_start = scene.milena[scene.path.replace("Stable", "Start")]
     return bool(scene.kafka[scene.path] < scene.milena[scene.path] == log_start)
-
-
-def _is_below_open_transaction(scene: Scene) -> bool:
-    offset = scene.path.removeprefix("ListOffsets").rpartition(".")[0] + ".Offset"
-    found, stable, end = (
-        scene.milena.get(source + offset, -1) for source in ("ListOffsets", "state.Stable", "state.End")
-    )
-    return bool(found < stable < end)
 
 
 def _member(scene: Scene) -> str:
@@ -85,11 +75,27 @@ def _is_short_of_target(scene: Scene) -> bool:
     return _below(scene.kafka, f"{sender}.Assignment") != _below(scene.kafka, f"{sender}.TargetAssignment")
 
 
-def _has_unannounced_leader(scene: Scene) -> bool:
-    """Whether a classic group of several members has been stable since it was a KIP-848 group."""
+def _is_ahead_while_revoking(scene: Scene) -> bool:
+    target_epoch = scene.milena["state.Consumer.Groups[g].AssignmentEpoch"]
+    return bool(scene.kafka[scene.path] + 1 == scene.milena[scene.path] < target_epoch)
+
+
+def _follows_shutdown_of_empty_group(scene: Scene) -> bool:
+    """Whether a stranger asked to shut down when the streams group was last empty."""
+    steps = zip(scene.history.split("; "), scene.earlier, strict=False)
+    is_asked = False
+    for step, facts in steps:
+        if facts.get(STREAMS_STATE) == "Empty" and step.startswith("streams_depart"):
+            is_stranger = facts["StreamsGroupHeartbeat.ErrorCode"] == Error.UNKNOWN_MEMBER_ID
+            is_asked = is_stranger and (is_asked or "shutdown=true" in step)
+    return is_asked
+
+
+def _follows_downgrade(scene: Scene) -> bool:
+    """Whether the classic group has been stable since it was a KIP-848 group."""
     for facts in reversed(scene.earlier):
         if facts.get("state.Classic.Groups[g].GroupState") != "Stable":
-            return facts is not scene.earlier[-1] and len(facts.get("state.Consumer.Groups[g].Members", [])) > 1
+            return facts is not scene.earlier[-1] and bool(facts.get("state.Consumer.Groups[g].Members"))
     return False
 
 
@@ -181,14 +187,6 @@ def _follows_refused_transactional_batch(scene: Scene) -> bool:
     return any(_produce_errors(facts) for step, facts in steps if not re.search("outside|plain|append", step))
 
 
-def _ends_at_refused_batch(scene: Scene) -> bool:
-    """Whether Kafka's batches are the first of Milena's, up to an offset at which a batch was refused."""
-    kafka, milena = (sorted(map(int, facts[scene.path] or [])) for facts in (scene.kafka, scene.milena))
-    end = "state.End.Topics[a].Partitions[0].Offset"
-    refused_at = {facts.get(end) for facts in scene.earlier if _produce_errors(facts)}
-    return any(kafka == milena[:count] and milena[count] in refused_at for count in range(1, len(milena)))
-
-
 def _offsets_in_batches(scene: Scene) -> set[int]:
     """The offsets in Milena's batches for the partition that differs."""
     records = scene.path.rpartition(".")[0] + ".Records"
@@ -203,12 +201,6 @@ def _has_all_acquired_records(scene: Scene) -> bool:
     return acquired <= _offsets_in_batches(scene)
 
 
-def _has_all_needed_aborts(scene: Scene) -> bool:
-    last = max(_offsets_in_batches(scene), default=-1)
-    needed = [first for first in scene.kafka[scene.path] if int(first) <= last]
-    return needed == (scene.milena[scene.path] or [])
-
-
 STREAMS_STATE = "state.Streams.Groups[g].GroupState"
 
 # Kafka differs from itself in these, since it follows random ids.
@@ -217,12 +209,6 @@ FREE = [
         "any member may follow a leader that left",
         r"JoinGroup.*\.Leader: kafka 'id\d+', milena 'id",
         after="leave|beat",
-        parts=True,
-    ),
-    Known(
-        "any member may lead after a downgrade, and only the leader's join begins a rebalance",
-        r"^join JoinGroup\[\w+\].Waits",
-        only_if=_has_unannounced_leader,
         parts=True,
     ),
     Known("an assignor may choose the owners", r" Owners:", parts=True),
@@ -236,6 +222,29 @@ LISTED = [
         "a KIP-848 group with only classic members",
         r"^join state.Classic.*GroupState: kafka 'Stable', milena 'Preparing",
         only_if=_is_downgrade_while_reconciling,
+        parts=True,
+    ),
+    Known(
+        "a KIP-848 group with only classic members",
+        r"Heartbeat.ErrorCode: kafka 0, milena 27|JoinGroup\[\w+\].(Waits: kafka True|Leader: .*milena '')",
+        only_if=_follows_downgrade,
+        parts=True,
+    ),
+    Known(
+        "a KIP-848 group takes the SyncGroup",
+        r"SyncGroup.*ErrorCode: kafka 23, milena (0|27)",
+        after=r"^(?=.* beat).*sticky range",
+        parts=True,
+    ),
+    Known(
+        "a streams group heeds ShutdownApplication",
+        r"StreamsGroupHeartbeat.Status: kafka .*'4'.*, milena [^4]*$",
+        only_if=_follows_shutdown_of_empty_group,
+    ),
+    Known(
+        "the epoch of a member of a KIP-848 group rises with each release",
+        r"^beat ConsumerGroupHeartbeat.MemberEpoch",
+        only_if=_is_ahead_while_revoking,
         parts=True,
     ),
     Known(
@@ -259,9 +268,6 @@ LISTED = [
     ),
     Known("a commit that arrives after the coordinator aborted", r"EndTxn.*ErrorCode: kafka 48, milena 90"),
     Known(
-        "the retry of a batch gets a LogAppendTimeMs only if its topic uses", r"LogAppendTimeMs: kafka 'dawn.*milena -1"
-    ),
-    Known(
         "no answer names a deleted offset: the last stable offset is at least the",
         r"state.Stable.*Offset",
         only_if=_is_raised_to_log_start,
@@ -272,15 +278,6 @@ LISTED = [
         "no answer names a deleted offset: the last stable offset is at least the",
         r"^list_offsets .*\.(Offset|Timestamp|LeaderEpoch):",
         after=r"delete_records.*when=(-3|\d)[^;]*$",
-    ),
-    Known(
-        "a fetch session gets UNKNOWN_TOPIC_ID for the id of a deleted topic",
-        r"^fetch_more .*ErrorCode: kafka (3|103), milena 100",
-    ),
-    Known(
-        "a fetch lists only the aborted transactions that begin before its last",
-        r"AbortedTransactions: kafka \['",
-        only_if=_has_all_needed_aborts,
     ),
     Known(
         "fields without a meaning may have other values: those beside an error, and",
@@ -312,19 +309,6 @@ LISTED = [
         "EndTxn with the epoch before the current one counts as a retry only if the",
         r"EndTxn.*ErrorCode: kafka 0, milena 90",
         after=r"(end|burst) producer=old.*; (end|burst)(?! producer=old)[^;]*$",
-        parts=True,
-    ),
-    Known(
-        "before KIP-890, a transaction that wrote nothing to a partition gets no",
-        r"^(end|burst) state.End.*Offset",
-        after=r"(end|burst) producer=old.*(end|burst) producer=old[^;]*$",
-        parts=True,
-    ),
-    Known(
-        "before KIP-890, a transaction that wrote nothing to a partition gets no",
-        r"^end state.End.*Offset",
-        after=r"; end.*epoch=more[^;]*outside=true",
-        only_if=lambda scene: scene.milena[scene.path.replace("End", "Stable")] == scene.kafka[scene.path] - 1,
         parts=True,
     ),
     Known(
@@ -369,12 +353,6 @@ LISTED = [
         parts=True,
     ),
     Known(
-        "a refused batch begins no new segment",
-        r"^fetch(_more)? Fetch.*\.Records:",
-        after=r"segment.ms",
-        only_if=_ends_at_refused_batch,
-    ),
-    Known(
         "the waiting SyncGroup of a member that leaves",
         r"^leave SyncGroup\[\w+\].Waits: kafka True, milena False",
         only_if=_is_sync_of_leaving_member,
@@ -392,20 +370,9 @@ LISTED = [
         parts=True,
     ),
     Known(
-        "a fetch that names and forgets the last partition of its session gets no",
-        r"^fetch_more Fetch.Responses: .*milena \[\]",
-        after=r"forget=[^;]*$",
-    ),
-    Known(
         "before version 4, TxnOffsetCommit outside of a transaction gets",
         r"TxnOffsetCommit.*ErrorCode: kafka 120, milena 48",
         after=r"producer=old age=[1-46-8][^;]*$",
-    ),
-    Known(
-        "with read_committed, MAX_TIMESTAMP finds",
-        r"^list_offsets ListOffsets.*: kafka -1,",
-        after=r"when=-3 isolation=1[^;]*$",
-        only_if=_is_below_open_transaction,
     ),
     Known(
         "a classic group can become a KIP-848 group while",

@@ -1,7 +1,7 @@
 """Kafka's answers on file, so that a check needs no JVM.
 
-The file has only the facts on which both servers agreed. So a replay needs the pattern of a deviation, which might
-hide a new fault, only for a race.
+The file has only the facts on which both servers agreed. So a replay needs no pattern of a deviation, which might
+hide a new fault.
 """
 
 import functools
@@ -14,7 +14,7 @@ from pathlib import Path
 from .compare import Comparison, compare
 from .facts import Facts
 from .history import History, for_each, parse, play
-from .known import FREE, LISTED
+from .known import FREE
 from .pair import confirmed
 from .servers import Server
 
@@ -41,11 +41,9 @@ def load() -> Recording:
 
 
 def replay(milena: Server, recording: Recording) -> Iterator[Comparison]:
-    allowed = FREE + [known for known in LISTED if known.is_race]
-
     def attempt(history: History, grace: float) -> Comparison:
         with closing(play(milena, history, grace)) as facts:
-            return compare(history, recording[str(history)], facts, allowed)
+            return compare(history, recording[str(history)], facts, FREE)
 
     histories = [parse(line) for line in recording]
     return for_each(histories, lambda history: confirmed(functools.partial(attempt, history)), milena.is_shared)

@@ -12,9 +12,9 @@ use milena_wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use crate::group::offsets::{Committed, Offsets, names_member};
 use crate::{Groups, Request};
 
-/// The most replaced offsets that are remembered, about 12 MB. Beyond that, reads of the groups
-/// that go on committing wait.
-pub(crate) const REPLACED_MAX: usize = 100_000;
+/// The most memory for replaced offsets. Beyond that, reads of the groups that go on committing
+/// wait.
+pub(crate) const REPLACED_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// The changes from the high watermark on.
 #[derive(Clone, Default, Debug)]
@@ -22,15 +22,15 @@ pub(crate) struct Unreplicated {
     /// `None`: every record counts as replicated.
     high_watermark: Option<Offset>,
     by_group: BTreeMap<Str, Changes>,
-    /// The length of all [`Changes::replaced`].
-    replaced_count: usize,
+    /// [`Replaced::bytes`] of all groups.
+    replaced_bytes: usize,
 }
 
 /// The changes of one group.
 #[derive(Clone, Default, Debug)]
 struct Changes {
-    /// In the order of the log.
-    replaced: VecDeque<Replaced>,
+    /// By topic and partition, in the order of the log. No list is empty.
+    replaced: BTreeMap<(Str, i32), VecDeque<Replaced>>,
     /// The last change of an offset that is not in `replaced`.
     offsets_changed_at: Option<Offset>,
     /// The last record of a consumer, share or streams group.
@@ -41,9 +41,14 @@ struct Changes {
 #[derive(Clone, Debug)]
 struct Replaced {
     position: Offset,
-    topic: Str,
-    partition: i32,
     before: Option<Committed>,
+}
+
+impl Replaced {
+    fn bytes(&self) -> usize {
+        let before = self.before.as_ref();
+        size_of::<Replaced>() + before.map_or(0, |before| before.metadata().len())
+    }
 }
 
 impl Unreplicated {
@@ -74,9 +79,12 @@ impl Groups {
                 offsets_changed_at,
                 members_changed_at,
             } = changes;
-            let replicated = replaced.partition_point(|change| change.position < high_watermark);
-            replaced.drain(..replicated);
-            all.replaced_count -= replicated;
+            replaced.retain(|_, list| {
+                while let Some(first) = list.pop_front_if(|first| first.position < high_watermark) {
+                    all.replaced_bytes -= first.bytes();
+                }
+                !list.is_empty()
+            });
 
             offsets_changed_at.take_if(|position| *position < high_watermark);
             members_changed_at.take_if(|position| *position < high_watermark);
@@ -98,7 +106,8 @@ impl Groups {
                 let changes = self.unreplicated.by_group.get(group_id);
                 changes.is_none_or(|changes| changes.members_changed_at.is_none())
             }
-            // These show rebalances of classic groups, which a failover forgets anyway.
+            // These show the newest state, so a failover may take back a rebalance, or a creation or
+            // deletion that was not acknowledged. Otherwise one group would hold up every list.
             Request::DescribeGroup { .. } | Request::ListGroups(_) => true,
             _ => false,
         }
@@ -125,10 +134,10 @@ impl Groups {
         }
 
         let mut offsets = newest.requested_by(request);
-        for change in changes.replaced.iter().rev() {
-            match &change.before {
-                Some(before) => offsets.commit(&change.topic, change.partition, before.clone()),
-                None => _ = offsets.remove(&change.topic, change.partition),
+        for ((topic, partition), list) in &changes.replaced {
+            match &list[0].before {
+                Some(before) => offsets.commit(topic, *partition, before.clone()),
+                None => _ = offsets.remove(topic, *partition),
             }
         }
         Some(offsets)
@@ -142,7 +151,7 @@ impl Groups {
         partition: i32,
         position: Offset,
     ) {
-        let is_full = self.unreplicated.replaced_count >= REPLACED_MAX;
+        let is_full = self.unreplicated.replaced_bytes >= REPLACED_BYTES_MAX;
         let Some(changes) = self.unreplicated.changes_at(group_id, position) else {
             return;
         };
@@ -156,13 +165,15 @@ impl Groups {
 
         let group = self.groups.get(group_id);
         let before = group.and_then(|group| group.offsets.get(topic, partition));
-        changes.replaced.push_back(Replaced {
+        let replaced = Replaced {
             position,
-            topic: topic.detached(),
-            partition,
             before: before.cloned(),
-        });
-        self.unreplicated.replaced_count += 1;
+        };
+        let bytes = replaced.bytes();
+
+        let list = changes.replaced.entry((topic.detached(), partition));
+        list.or_default().push_back(replaced);
+        self.unreplicated.replaced_bytes += bytes;
     }
 
     /// Notes a record of a consumer, share or streams group.

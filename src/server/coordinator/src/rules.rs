@@ -44,8 +44,8 @@ pub trait Rules: Sized + Send + Sync + 'static {
     /// Tells the core the high watermark: before it is loaded, and whenever replies are released.
     fn set_high_watermark(_core: &mut Self::Core, _high_watermark: Offset) {}
 
-    /// Whether `request` only reads, and the core answers it without the records from the high
-    /// watermark on. Its reply does not wait for them.
+    /// Whether `request` only reads, and its reply need not wait for the high watermark: it shows
+    /// no record from there on, or promises nothing about a failover.
     fn answers_at_once(_core: &Self::Core, _request: &Request<Self>) -> bool {
         false
     }

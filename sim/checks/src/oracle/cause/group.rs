@@ -161,7 +161,6 @@ impl GroupCauses {
         let name = &request.group;
         let group = &self.groups[name];
         let has_one_protocol = group.protocols.len() == 1;
-        let is_used = |protocol| group.protocols.iter().any(|(used, _)| *used == protocol);
         let is_outsider = request.member.is_empty() && request.epoch < 0;
 
         // A member that surely was in the group when the request was decided.
@@ -204,9 +203,7 @@ impl GroupCauses {
                 ))
             }
             // A downgrade gives all members one generation, whatever their epochs were.
-            (IllegalGeneration, _) if is_used(Protocol::Classic) && is_used(Protocol::Consumer) => {
-                Option::None
-            }
+            (IllegalGeneration, _) if group.may_have_been_downgraded(present?) => Option::None,
             (IllegalGeneration | FencedMemberEpoch | StaleMemberEpoch, _) => {
                 let id = present?;
                 let epoch = request.epoch;

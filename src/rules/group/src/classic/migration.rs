@@ -14,7 +14,8 @@ impl Classic {
         }
     }
 
-    /// The group that follows a consumer group. It rebalances unless that `was_stable`.
+    /// The group that follows a consumer group. If that `was_stable`, a member that has just joined
+    /// can still get its assignment.
     pub(crate) fn take_over(
         decision: &mut Decision<'_>,
         generation: i32,
@@ -31,17 +32,17 @@ impl Classic {
             group.insert_stored_member(member_id, Box::new(member));
         }
         group.protocol = Some(group.select_protocol());
-        if was_stable {
-            group.leader = group.members.keys().next().cloned();
-        }
 
         group.activate(decision.time());
-        group.rebalance_if_leaderless(decision);
+        if !was_stable {
+            group.rebalance_if_leaderless(decision);
+        }
         group
     }
 
-    /// A former consumer group must rebalance if partitions may have no owner. A failover forgets a
-    /// rebalance that has begun, so the missing leader in the group's record stands for it.
+    /// A former consumer group must rebalance: partitions may have no owner, and a member must
+    /// learn that it leads and watch the topics. A failover forgets a rebalance that has begun, so
+    /// the missing leader in the group's record stands for it.
     pub(super) fn rebalance_if_leaderless(&mut self, decision: &mut Decision<'_>) {
         if self.leader.is_none() && matches!(self.phase, Phase::Stable { .. }) {
             self.rebalance(decision, format_args!("it is a classic group again"));

@@ -68,7 +68,7 @@ pub(crate) struct Classic {
     pub protocol_type: Option<Str>,
     /// The selected protocol.
     pub protocol: Option<Str>,
-    /// A former consumer group has members, but no leader while it owes a rebalance.
+    /// A former consumer group has members, but no leader until its first rebalance.
     pub leader: Option<Str>,
     members: FlatMap<Str, Box<Member>>,
     /// The member id of each static member, by instance id.

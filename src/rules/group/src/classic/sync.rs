@@ -60,6 +60,17 @@ impl Classic {
         let differs = |requested: &Option<Str>, selected: &Option<Str>| {
             requested.is_some() && selected.is_some() && requested != selected
         };
+
+        // A consumer group tells each member its own first protocol. If the downgrade has selected
+        // another, the member must join again: the error for a wrong protocol would end it.
+        if self.leader.is_none()
+            && differs(&request.protocol_name, &self.protocol)
+            && let Some(member) = self.members.get(&request.member_id)
+            && member.protocols.first().map(|first| &first.name) == request.protocol_name.as_ref()
+        {
+            return Err(ErrorCode::RebalanceInProgress);
+        }
+
         if differs(&request.protocol_type, &self.protocol_type)
             || differs(&request.protocol_name, &self.protocol)
         {

@@ -151,8 +151,12 @@ impl Consumer {
         )?;
 
         let has_other_type = protocol_type.as_ref().is_some_and(|name| *name != CONSUMER);
-        let told = member.protocols().first().map(|protocol| &protocol.name);
-        let has_other_protocol = protocol_name.is_some() && protocol_name.as_ref() != told;
+        let has_other_protocol = protocol_name.as_ref().is_some_and(|name| {
+            member
+                .protocols()
+                .iter()
+                .all(|protocol| protocol.name != *name)
+        });
         if has_other_type || has_other_protocol {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }

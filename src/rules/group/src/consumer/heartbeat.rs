@@ -129,13 +129,13 @@ impl Consumer {
         let current = &member.current;
 
         // If the response with the new epoch was lost, the member is still in its previous epoch.
-        // It may go on if it claims only partitions that are still assigned to it.
+        // It may go on if it claims only partitions that are still its own.
         let has_lost_response = report.epoch < current.epoch
             && report.epoch == current.previous_epoch
             && report.owned.as_ref().is_some_and(|owned| {
                 owned
                     .iter()
-                    .all(|partition| current.assigned.contains_key(partition))
+                    .all(|partition| current.owned_since(partition).is_some())
             });
         sometimes!(
             "a member of a consumer group had missed its new epoch",

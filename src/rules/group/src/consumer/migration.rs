@@ -92,14 +92,22 @@ impl Consumer {
             member.current.assigned = target.iter().map(|partition| (*partition, epoch)).collect();
             member.metadata = normalized(metadata);
             member.target = target;
-            converted.push((member, owned));
+            converted.push((member, owned, old.assignment.is_empty()));
         }
 
         // A cooperative consumer may still read what the last assignment took from it (KIP-429).
+        // After an interrupted rebalance it has no assignment, and keeps what it reads.
         let mut members = Vec::new();
-        for (mut member, owned) in converted {
+        for (mut member, owned, lacks_assignment) in converted {
             for partition in owned {
-                if taken.insert(partition) {
+                if !taken.insert(partition) {
+                    continue;
+                }
+
+                if lacks_assignment {
+                    member.current.assigned.insert(partition, epoch);
+                    member.target.insert(partition);
+                } else {
                     member.current.revoking.insert(partition, epoch);
                     member.current.state = State::Unrevoked;
                 }
@@ -135,6 +143,16 @@ impl Consumer {
         self.has_only_classic_members()
             && self.hard.members.len() <= decision.settings.max_size
             && decision.config().consumer.allows_downgrade
+    }
+
+    /// The generation that the group would have as a classic one.
+    pub(crate) fn generation(&self) -> i32 {
+        if self.has_only_classic_members() {
+            // The timeout of the last other member has raised the group epoch already.
+            self.hard.assignment_epoch
+        } else {
+            self.hard.epoch
+        }
     }
 
     /// The group as a classic one in `generation`. Members in another epoch must join again.

@@ -122,8 +122,16 @@ impl Consumer {
             .partition(|(partition, _)| wanted.contains(partition));
 
         if report.may_own_any(&revoking) {
+            // The epoch rises with each release, so that late commits for the released partitions
+            // are refused. It stays below the epoch of the assignment until the member has revoked
+            // everything, and never falls.
+            let has_released = !current.revoking.is_empty();
+            let raised = current.epoch.saturating_add(i32::from(has_released));
+            let epoch = raised
+                .min(self.hard.assignment_epoch - 1)
+                .max(current.epoch);
             return Current {
-                epoch: current.epoch,
+                epoch,
                 previous_epoch: current.epoch,
                 state: State::Unrevoked,
                 assigned,

@@ -61,9 +61,9 @@ impl Group {
         let is_classic = self.typed.is_none();
         match self.consumer() {
             Some(group) => {
-                let epoch = group.epoch();
+                let generation = group.generation();
                 let response = group.heartbeat(decision, config, caller, request);
-                self.downgrade_if_due(decision, epoch);
+                self.downgrade_if_due(decision, generation);
                 response
             }
             // The removal of this member may have caused a downgrade, and the other error would
@@ -85,6 +85,12 @@ impl Group {
         decision: &mut Decision<'_>,
         request: &HeartbeatRequest,
     ) -> Result<(), ErrorCode> {
+        // A timeout that removes the last member of the consumer protocol leaves the downgrade to
+        // this request, since a failover may keep only the first records of a timeout.
+        if let Some(generation) = self.consumer().map(|group| group.generation()) {
+            self.downgrade_if_due(decision, generation);
+        }
+
         match self.consumer() {
             Some(group) => group.classic_heartbeat(decision, request),
             None => self.classic.heartbeat(decision, request),

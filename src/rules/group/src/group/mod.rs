@@ -100,9 +100,7 @@ impl Group {
     pub(crate) fn expire(&mut self, decision: &mut Decision<'_>) {
         self.classic.expire(decision);
         if let Some(typed) = &mut self.typed {
-            let epoch = typed.epoch();
             typed.expire(decision);
-            self.downgrade_if_due(decision, epoch);
         }
     }
 
@@ -125,11 +123,11 @@ impl Group {
     /// Handles a JoinGroup request. An empty group of another type becomes a classic one.
     pub(crate) fn join(&mut self, decision: &mut Decision<'_>, join: Join) {
         if let Some(group) = self.consumer().filter(|group| group.has_members()) {
-            let epoch = group.epoch();
+            let generation = group.generation();
             let result = group.classic_join(decision, &join);
             let reply = result.unwrap_or_else(|code| join_error(&Str::new(), code));
             decision.reply(join.token, reply);
-            return self.downgrade_if_due(decision, epoch);
+            return self.downgrade_if_due(decision, generation);
         }
 
         if let Some(typed) = &self.typed
@@ -164,20 +162,20 @@ impl Group {
             return self.classic.leave(decision, members);
         };
 
-        let epoch = group.epoch();
+        let generation = group.generation();
         let results = group.classic_leave(decision, members);
-        self.downgrade_if_due(decision, epoch);
+        self.downgrade_if_due(decision, generation);
         results
     }
 
-    /// Makes a consumer group a classic one if it has only classic members. Its generation is the
-    /// group `epoch` before this decision, so members that were up to date can still commit.
-    fn downgrade_if_due(&mut self, decision: &mut Decision<'_>, epoch: i32) {
+    /// Makes a consumer group a classic one if it has only classic members. The `generation` is
+    /// from before this decision, so members that were up to date can still commit.
+    fn downgrade_if_due(&mut self, decision: &mut Decision<'_>, generation: i32) {
         if let Some(group) = self.consumer()
             && group.must_downgrade(decision)
         {
             sometimes!("a consumer group with members became a classic group");
-            self.classic = group.to_classic(decision, epoch);
+            self.classic = group.to_classic(decision, generation);
             self.record_as_classic(decision);
         }
     }

@@ -46,7 +46,7 @@ impl Streams {
     /// because clients up to Kafka 4.3 keep only the last entry of an endpoint.
     pub(super) fn endpoints(&self, cluster: &dyn Cluster) -> Vec<EndpointToPartitions> {
         let mut endpoints: BTreeMap<(&Str, u16), Tasks> = BTreeMap::new();
-        for member in self.hard.members.values() {
+        for (member_id, member) in &self.hard.members {
             let Some(endpoint) = &member.profile.user_endpoint else {
                 continue;
             };
@@ -54,7 +54,7 @@ impl Streams {
             let tasks = endpoints
                 .entry((&endpoint.host, endpoint.port))
                 .or_default();
-            for (task, held) in &member.current.assigned {
+            for (task, held) in &self.told(member_id).assigned {
                 let role = match held.role {
                     Role::Active => Role::Active,
                     Role::Standby | Role::Warmup => Role::Standby,
@@ -184,7 +184,7 @@ fn described_member(member_id: &Str, member: &Member, session: &Session) -> desc
             .collect(),
         task_offsets: described_offsets(&session.offsets),
         task_end_offsets: described_offsets(&session.end_offsets),
-        assignment: described_assignment(&member.current.tasks()),
+        assignment: described_assignment(&session.told(member).tasks()),
         target_assignment: described_assignment(&member.target),
         ..Default::default()
     }

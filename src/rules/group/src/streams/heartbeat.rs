@@ -76,9 +76,8 @@ impl Streams {
 
         // Members report their tasks after every error, which may be a lost reply with an
         // assignment. So a member that reports other tasks is told its own again.
-        let member = &self.hard.members[member_id];
         let is_behind = request.member_epoch == JOIN
-            || owned.is_some_and(|owned| owned != member.current.tasks());
+            || owned.is_some_and(|owned| owned != self.told(member_id).tasks());
         let response = self.response(decision, caller, request, has_new_tasks || is_behind);
 
         // Between a static member and its successor, such a group was empty.
@@ -102,15 +101,18 @@ impl Streams {
         decision: &mut Decision<'_>,
         request: &StreamsGroupHeartbeatRequest,
     ) -> Result<StreamsHeartbeatReply, Refusal> {
-        // A thread that has failed may have been removed before it could say so.
-        self.take_shutdown(decision, request);
+        // A thread that has failed may have been removed before it could say so. But a late
+        // request to an empty group must not stop the next start of the application.
+        if !self.hard.members.is_empty() {
+            self.take_shutdown(decision, request);
+        }
 
-        let member = self.sender(request)?;
+        self.sender(request)?;
         let member_id = request.member_id.clone();
         let member_epoch = request.member_epoch;
         if member_epoch == AWAY {
             // A static member keeps its tasks for its successor, which has them from its join on.
-            let mut assigned = member.current.assigned.clone();
+            let mut assigned = self.told(&member_id).assigned;
             for held in assigned.values_mut() {
                 held.since = JOIN;
             }
@@ -456,15 +458,20 @@ impl Streams {
             return false;
         }
 
+        if let Some(owned) = owned
+            && let Some(session) = self.sessions.get_mut(member_id)
+        {
+            session.recall_demoted(member, owned);
+        }
+
+        let told = self.told(member_id);
         let is_free = |task: &Task, role| self.is_free_for(member_id, task, role);
-        let next = member
-            .current
-            .step(self.hard.target_epoch, &member.target, owned, is_free);
-        if next == member.current {
+        let next = told.step(self.hard.target_epoch, &member.target, owned, is_free);
+        if next == told {
             return false;
         }
 
-        let has_new_tasks = next.tasks() != member.current.tasks();
+        let has_new_tasks = next.tasks() != told.tasks();
         self.write_current(decision, member_id, &next);
         has_new_tasks
     }
@@ -520,7 +527,7 @@ impl Streams {
             ..Default::default()
         };
         let [active_tasks, standby_tasks, warmup_tasks] = if with_tasks {
-            to_lists(&member.current.tasks(), ids).map(Some)
+            to_lists(&self.told(&request.member_id).tasks(), ids).map(Some)
         } else {
             [None, None, None]
         };

@@ -101,8 +101,7 @@ impl Current {
         for (task, &held) in &self.assigned {
             let kept_role = match target.get(task) {
                 Some(Role::Active) => Some(held.role),
-                Some(&role) if role == held.role || is_free(task, role) => Some(role),
-                _ => None,
+                other => other.copied(),
             };
             if let Some(role) = kept_role {
                 next.assigned.insert(task.clone(), Held { role, ..held });
@@ -195,6 +194,10 @@ pub(super) struct Session {
     pub offsets: BTreeMap<Task, i64>,
     /// The ends of those changelogs.
     pub end_offsets: BTreeMap<Task, i64>,
+    /// The active tasks that the member was told to keep as standbys. The log has them only as
+    /// revoked: a coordinator of an earlier release would take an assigned standby for released,
+    /// and give the task to a second member.
+    pub demoted: BTreeMap<Task, Held>,
     pub ends: Instant,
     /// When the member must have given up its tasks, if it has to give up any.
     pub revocation_ends: Instant,
@@ -205,6 +208,7 @@ impl Default for Session {
         Session {
             offsets: BTreeMap::new(),
             end_offsets: BTreeMap::new(),
+            demoted: BTreeMap::new(),
             ends: NEVER,
             revocation_ends: NEVER,
         }
@@ -212,6 +216,23 @@ impl Default for Session {
 }
 
 impl Session {
+    /// What `member` has been told, with its demoted tasks.
+    pub(super) fn told(&self, member: &Member) -> Current {
+        let mut told = member.current.clone();
+        told.assigned.extend(self.demoted.clone());
+        told
+    }
+
+    /// Finds the tasks that an earlier coordinator has demoted, by the standbys in `tasks`.
+    pub(super) fn recall_demoted(&mut self, member: &Member, tasks: &Tasks) {
+        for (task, &held) in &member.current.revoking {
+            if held.role == Role::Active && tasks.get(task) == Some(&Role::Standby) {
+                let role = Role::Standby;
+                self.demoted.insert(task.clone(), Held { role, ..held });
+            }
+        }
+    }
+
     /// When the member is removed unless it acts.
     pub(super) fn deadline(&self) -> Instant {
         self.ends.min(self.revocation_ends)

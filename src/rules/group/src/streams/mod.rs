@@ -30,7 +30,7 @@ use crate::membership::{CommitKind, GroupType, Membership};
 use crate::recorded::Recorded;
 use crate::text::NamedMember;
 use layout::Layout;
-use member::{Member, Role, Session, Task};
+use member::{Current, Member, Role, Session, Task};
 use state::StreamsState;
 pub(crate) use validate::validate;
 
@@ -114,6 +114,11 @@ impl Streams {
             .ok_or(ErrorCode::UnknownMemberId)
     }
 
+    /// What a member has been told.
+    fn told(&self, member_id: &Str) -> Current {
+        self.sessions[member_id].told(&self.hard.members[member_id])
+    }
+
     /// Whether the topics of the topology were found to be in order.
     fn is_ready(&self) -> bool {
         self.hard
@@ -180,6 +185,7 @@ impl Membership for Streams {
         for (member_id, member) in &self.hard.members {
             let session = self.sessions.entry(member_id.clone()).or_default();
             session.ends = session_ends;
+            session.recall_demoted(member, &member.target);
             session.await_revocation(member, now);
             self.next_check = self.next_check.min(session.deadline());
         }

@@ -153,6 +153,10 @@ impl Streams {
             member_id: member_id.clone(),
         };
 
+        let told = current.assigned.clone().into_iter();
+        let (demoted, assigned): (BTreeMap<Task, Held>, _) =
+            told.partition(|(task, _)| current.revoking.contains_key(task));
+
         let state = if !current.revoking.is_empty() {
             UNREVOKED_TASKS
         } else if current.is_waiting {
@@ -160,7 +164,7 @@ impl Streams {
         } else {
             STABLE
         };
-        let [active_tasks, standby_tasks, warmup_tasks] = held_lists(&current.assigned);
+        let [active_tasks, standby_tasks, warmup_tasks] = held_lists(&assigned);
         let [active, standby, warmup] = held_lists(&current.revoking);
         let value = CurrentValue {
             member_epoch: current.epoch,
@@ -181,6 +185,7 @@ impl Streams {
         );
 
         if let Some(session) = self.sessions.get_mut(member_id) {
+            session.demoted = demoted;
             session.await_revocation(&self.hard.members[member_id], decision.time());
         }
     }

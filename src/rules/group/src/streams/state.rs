@@ -218,10 +218,14 @@ fn read_current(value: &CurrentValue) -> Current {
     ];
     let revoking = read_held(revoking, value.member_epoch);
 
+    // Kafka's records have a task that is becoming a standby in both lists. It is still active.
+    let mut assigned = read_held(assigned, value.member_epoch);
+    assigned.retain(|task, _| !revoking.contains_key(task));
+
     Current {
         epoch: value.member_epoch,
         previous_epoch: value.previous_member_epoch,
-        assigned: read_held(assigned, value.member_epoch),
+        assigned,
         is_waiting: value.state != STABLE && revoking.is_empty(),
         revoking,
     }

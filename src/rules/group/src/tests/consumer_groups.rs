@@ -165,16 +165,20 @@ fn a_partition_that_comes_back_during_its_revocation_keeps_its_owner() {
 }
 
 #[test]
-fn a_member_keeps_its_epoch_if_one_revocation_follows_another() {
+fn a_late_commit_is_refused_if_one_revocation_follows_another() {
     let mut world = revoking();
     for member in ["c", "d"] {
         world.step(join(member)).unwrap();
     }
 
     let (epoch, kept) = world.step(full("a", 2, &[0, 1])).unwrap();
-    assert_eq!((epoch, kept.len()), (2, 1));
-    assert_eq!(world.step(full("a", 2, &kept)), Ok((5, kept)));
+    assert_eq!((epoch, kept.len()), (3, 1));
     assert_eq!(world.commit_as("a", 2, 3), Err(ErrorCode::StaleMemberEpoch));
+    assert_eq!(
+        world.commit_as("a", 3, 1),
+        Ok(()),
+        "it has not revoked this partition yet"
+    );
 }
 
 #[test]

@@ -31,6 +31,8 @@ struct Client {
     instance: Option<Str>,
     epoch: i32,
     owned: Vec<i32>,
+    /// Since the last response that arrived.
+    lost_responses: usize,
 }
 
 impl Client {
@@ -213,8 +215,8 @@ fn the_timeout_of_the_last_new_member_causes_a_downgrade() {
     old.rejoin(world);
 
     world.pass(Duration::from_secs(26));
-    assert_eq!(type_and_state(world), ("classic", "PreparingRebalance"));
     assert_eq!(old.heartbeat(world), Err(ErrorCode::RebalanceInProgress));
+    assert_eq!(type_and_state(world), ("classic", "PreparingRebalance"));
 }
 
 /// A classic client and a request to join with the consumer protocol, with the same instance id.
@@ -246,7 +248,7 @@ fn a_static_member_changes_its_protocol_and_keeps_its_partitions() {
     old.join(world);
     assert_eq!(type_and_state(world), ("classic", "Stable"));
     assert_eq!(old.sync(world, &[]), Ok(vec![0, 1, 2, 3]));
-    assert_eq!(old.heartbeat(world), Ok(()));
+    assert_eq!(old.heartbeat(world), Err(ErrorCode::RebalanceInProgress));
 }
 
 #[test]
@@ -354,7 +356,8 @@ fn compact(log: &mut Vec<Record>) {
 fn poll(world: &mut World, client: &mut Client, revokes: bool) {
     let assigned = if client.id.starts_with("new") {
         let answer = world.step(full(&client.id, client.epoch, &client.owned));
-        if answer == Err(ErrorCode::FencedMemberEpoch) {
+        let lost_responses = std::mem::take(&mut client.lost_responses);
+        if answer == Err(ErrorCode::FencedMemberEpoch) && lost_responses >= 2 {
             client.epoch = 0;
             client.owned.clear();
             return;
@@ -387,8 +390,10 @@ proptest! {
         for (index, action) in steps {
             let client = &mut clients[index];
             match action {
-                // the response is lost
-                0 | 1 => poll(world, &mut client.clone(), true),
+                0 | 1 => {
+                    poll(world, &mut client.clone(), true);
+                    client.lost_responses += 1;
+                }
                 2 if index > 0 => {
                     let _ = world.step(full(&client.id, -1, &[]));
                     client.epoch = 0;

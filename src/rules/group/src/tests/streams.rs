@@ -67,6 +67,7 @@ struct Thread {
     endpoints_epoch: i32,
     active: Tasks,
     standby: Tasks,
+    has_lost_reply: bool,
 }
 
 impl Thread {
@@ -292,7 +293,7 @@ fn a_task_changes_its_role_without_leaving_the_member_that_has_its_state() {
     // The task counts as active until `a` reports it as a standby.
     world.fail_over();
     assert_eq!(b.beat(&mut world), "(1_0)");
-    a.beat(&mut world);
+    assert_eq!(a.beat(&mut world), "0_0 1_0 (1_1)");
     assert_eq!(b.beat(&mut world), "0_1 1_1 (1_0)");
 
     b.epoch = -1;
@@ -500,6 +501,13 @@ fn a_request_to_shut_down_lasts_until_the_group_is_empty() {
 
     assert_eq!(b.beat(&mut world), "0_0 0_1 1_0 1_1 status 4");
     world.pass(SESSION);
+
+    let repeated = Beat {
+        member_epoch: -1,
+        shutdown_application: true,
+        ..a.request()
+    };
+    assert_eq!(code(&mut world, repeated), ErrorCode::UnknownMemberId);
     assert_eq!(Thread::new("c").beat(&mut world), "0_0 0_1 1_0 1_1");
 }
 

@@ -7,7 +7,8 @@ use milena_wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use super::consumer_groups::{join, world};
 use super::transactions::{offset, transaction};
 use super::{SETTINGS, World};
-use crate::unreplicated::REPLACED_MAX;
+use crate::group::offsets::Committed;
+use crate::unreplicated::REPLACED_BYTES_MAX;
 use crate::{Groups, Record, Reply, Request};
 
 /// The offset of group `g` in the reply, and whether that is sent at once.
@@ -73,7 +74,7 @@ fn a_fetch_waits_for_a_commit_that_the_last_coordinator_may_have_acknowledged() 
 fn a_fetch_waits_once_too_many_commits_are_unreplicated() {
     let world = &mut world();
     world.groups.set_high_watermark(Offset(0));
-    for _ in 0..=REPLACED_MAX {
+    for _ in 0..=REPLACED_BYTES_MAX / size_of::<Committed>() {
         world.append(Record::Plain(offset(Some(7))));
     }
     assert_eq!(fetch(world, false), (Some(7), false));

@@ -98,8 +98,10 @@ struct Life {
     owned: BTreeSet<i32>,
     /// The partitions that it has revoked, each with its epoch at that time.
     revoked: BTreeMap<i32, i32>,
-    /// The heartbeats in `epoch` whose results it has not learnt.
+    /// The heartbeats that a coordinator has answered since the last answer that the member took.
     unheard: u32,
+    /// The heartbeats in `epoch` that may still arrive.
+    under_way: u32,
 }
 
 /// What a successful heartbeat returns.
@@ -158,11 +160,10 @@ impl Member {
         } = self.heartbeat(connection).await?;
         let life = &mut self.life;
         life.owned.extend(&assigned);
-        life.unheard = if epoch == life.epoch {
-            life.unheard - 1
-        } else {
-            0
-        };
+        life.unheard = 0;
+        if epoch != life.epoch {
+            life.under_way = 0;
+        }
         life.epoch = epoch;
         life.topic_id = topic_id;
         life.assigned = assigned;
@@ -223,18 +224,18 @@ impl Member {
     /// Sends a heartbeat. A member that learns that it was removed begins again.
     async fn heartbeat(&mut self, connection: &RpcClient) -> Option<Answer> {
         let member = self.life.id.clone();
-
-        // A coordinator forgives one missed step, and not two.
-        let may_have_missed_two_steps = self.life.unheard >= 2;
-        self.life.unheard += 1;
-
         let Ok(response) = connection.call(&self.request()).await else {
+            self.life.under_way += 1;
             match self.life.epoch {
                 0 => self.begin_again(),
                 _ => self.report(OfHeartbeats::Unanswered { member }),
             }
             return None;
         };
+
+        // A coordinator forgives one missed step, and not two.
+        let may_have_missed_two_steps = self.life.unheard + self.life.under_way >= 2;
+        self.life.unheard += 1;
 
         match ErrorCode::from_wire(response.error_code)? {
             ErrorCode::None => {

@@ -66,7 +66,7 @@ impl Committed {
         }
     }
 
-    fn metadata(&self) -> Str {
+    pub(crate) fn metadata(&self) -> Str {
         self.details
             .as_ref()
             .map(|details| details.metadata.clone())

@@ -26,12 +26,24 @@ fn consumer_groups_behave_as_in_kafka() {
     replay::<Teller>("consumer", CONSUMER_DEVIATIONS);
 }
 
-const CONSUMER_DEVIATIONS: &[Deviation] =
-    &[("gets UNKNOWN_MEMBER_ID from a classic group", |found| {
+const CONSUMER_DEVIATIONS: &[Deviation] = &[
+    ("gets UNKNOWN_MEMBER_ID from a classic group", |found| {
         found.before.get("group") == "classic Empty"
             && found.kafka.get("answer").ends_with("GROUP_ID_NOT_FOUND")
             && found.milena.get("answer").ends_with("UNKNOWN_MEMBER_ID")
-    })];
+    }),
+    ("rises with each release", |found| {
+        let member = format!("member {}", found.step.0[0]);
+        let epoch = found.step.number("epoch", 0);
+        let raised = found
+            .kafka
+            .get(&member)
+            .replace(&format!("epoch {epoch} "), &format!("epoch {} ", epoch + 1));
+        found.step.value("owned").is_some()
+            && found.keys() == ["answer", &member].into()
+            && found.milena.get(&member) == raised
+    }),
+];
 
 impl Default for Teller {
     fn default() -> Teller {

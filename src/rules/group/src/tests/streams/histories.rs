@@ -63,7 +63,10 @@ impl History {
     fn beat(&mut self, at: usize) {
         let response = send(&mut self.world, self.threads[at].request()).response;
         let before = self.threads[at].epoch;
-        if response.error_code == ErrorCode::FencedMemberEpoch.code() {
+
+        // One lost reply is enough if it promoted a standby, or revoked more in a new epoch.
+        let has_lost_reply = std::mem::take(&mut self.threads[at].has_lost_reply);
+        if has_lost_reply && response.error_code == ErrorCode::FencedMemberEpoch.code() {
             let thread = &mut self.threads[at];
             thread.epoch = 0;
             thread.active.clear();
@@ -93,7 +96,10 @@ impl History {
                 standby.extend(before.standby);
                 standby.retain(|task| !active.contains(task));
             }
-            Step::LostBeat(at) => drop(send(&mut self.world, self.threads[at].request())),
+            Step::LostBeat(at) => {
+                send(&mut self.world, self.threads[at].request());
+                self.threads[at].has_lost_reply = true;
+            }
             Step::Leave(at) => {
                 let epoch = if at == 0 { -2 } else { -1 };
                 send(
@@ -110,12 +116,12 @@ impl History {
             Step::Crash(at) => self.restart(at),
             Step::Pass(seconds) => self.pass(seconds),
             Step::FailOver { compacts } => {
-                let before = describe(&mut self.world);
+                let before = describe_stored(&mut self.world);
                 if compacts {
                     compact(&mut self.world.log);
                 }
                 self.world.fail_over();
-                assert_eq!(describe(&mut self.world), before);
+                assert_eq!(describe_stored(&mut self.world), before);
             }
             Step::Resize(topics, partitions) => create(&mut self.world, topics, partitions),
             Step::Standbys(count) => {
@@ -153,6 +159,17 @@ impl History {
             }
         }
     }
+}
+
+/// Without the standbys of members that are behind: those that were just demoted are not stored.
+fn describe_stored(world: &mut World) -> DescribedGroup {
+    let mut group = describe(world);
+    for member in &mut group.members {
+        if member.member_epoch < group.assignment_epoch {
+            member.assignment.standby_tasks.clear();
+        }
+    }
+    group
 }
 
 /// Keeps the last record of each key, unless it is a tombstone.
