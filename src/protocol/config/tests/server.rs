@@ -201,6 +201,7 @@ fn a_misspelt_key_that_guards_nothing_gets_a_warning() {
 fn a_doubtful_value_with_which_kafka_starts_gets_a_warning() {
     for (text, part) in [
         ("broker.session.timeout.ms=400", "should be larger than"),
+        ("replica.selector.class=my.Selector", "read from leaders"),
         ("default.replication.factor=-1", "between 1 and 32767"),
     ] {
         let (_, warnings) = load(text);

@@ -22,10 +22,6 @@ const INTENDED: &[(&str, &str)] = &[
         "Milena loads no classes",
     ),
     (
-        "replica.selector.class=",
-        "Kafka loads the class later and then stops",
-    ),
-    (
         "authorizer.class.name=",
         "only the StandardAuthorizer is built in",
     ),

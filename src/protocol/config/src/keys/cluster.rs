@@ -1,12 +1,12 @@
 //! The table of Kafka 4.4.0's broker keys for the node, the quorum, replication, metrics, and
 //! everything that has no table of its own.
 
-use crate::key::Check::{Any, AtLeast, Items, OneOf, SomeItems, SomeOf};
+use crate::key::Check::{Any, AtLeast, Items, SomeItems, SomeOf};
 use crate::key::Default::{Null, Required, Text};
 use crate::key::{Key, Kind, key};
 
 /// Consumers read from the leader.
-const LEADER_SELECTOR: &str = "org.apache.kafka.common.replica.LeaderSelector";
+pub(crate) const LEADER_SELECTOR: &str = "org.apache.kafka.common.replica.LeaderSelector";
 /// Consumers read from a replica in their rack (KIP-392).
 pub(crate) const RACK_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 
@@ -387,13 +387,7 @@ pub(super) static KEYS: &[Key] = &[
         "A follower that has not been caught up with its leader for this many milliseconds is \
          removed from the ISR.",
     ),
-    key(
-        "replica.selector.class",
-        Kind::Text,
-        Null,
-        OneOf(&[LEADER_SELECTOR, RACK_SELECTOR]),
-    )
-    .supported(
+    key("replica.selector.class", Kind::Text, Null, Any).supported(
         "The replica that consumers read from. The default is the leader. With \
          org.apache.kafka.common.replica.RackAwareReplicaSelector it is a replica in the rack that \
          the consumer gives in client.rack.",

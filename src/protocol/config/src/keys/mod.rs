@@ -20,7 +20,7 @@ mod topic;
 mod transactions;
 mod update_mode;
 
-pub(crate) use cluster::RACK_SELECTOR;
+pub(crate) use cluster::{LEADER_SELECTOR, RACK_SELECTOR};
 pub(crate) use update_mode::{LISTENER_LIMITS, UpdateMode, is_store_key};
 
 const BROKER: [&[Key]; 7] = [

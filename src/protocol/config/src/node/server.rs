@@ -6,7 +6,7 @@ use std::time::Duration;
 use milena_probe::always;
 use milena_types::NodeId;
 
-use crate::keys::RACK_SELECTOR;
+use crate::keys::{LEADER_SELECTOR, RACK_SELECTOR};
 use crate::network::Network;
 use crate::node::{groups, share, transactions};
 use crate::node_limits::check_node;
@@ -271,8 +271,7 @@ impl ServerConfig {
                 .text()
                 .filter(|rack| !rack.is_empty())
                 .map(str::to_owned),
-            rack_aware_reads: settings.value("replica.selector.class").text()
-                == Some(RACK_SELECTOR),
+            rack_aware_reads: rack_aware_reads(&settings, &mut warnings),
             max_partitions_described: size(&settings, "max.request.partition.size.limit"),
             num_partitions: int(&settings, "num.partitions"),
             default_replication_factor: replication_factor(
@@ -384,6 +383,22 @@ fn check_early_start(settings: &Settings, network: &Network) -> Result<(), Confi
         }
     }
     Ok(())
+}
+
+fn rack_aware_reads(settings: &Settings, warnings: &mut Vec<String>) -> bool {
+    const KEY: &str = "replica.selector.class";
+    match settings.value(KEY).text() {
+        Some(RACK_SELECTOR) => true,
+        Some(LEADER_SELECTOR) | None => false,
+        Some(_) => {
+            warnings.push(format!(
+                "{}: `{KEY}` is not loaded, so consumers read from leaders; Milena has only \
+                 {RACK_SELECTOR}",
+                settings.origin(KEY)
+            ));
+            false
+        }
+    }
 }
 
 /// An invalid factor becomes one that no cluster reaches. So as in Kafka, only the topics that need
