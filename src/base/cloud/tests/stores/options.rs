@@ -137,7 +137,7 @@ fn use_store(description: &str) {
             store.put("key", Bytes::from("a")).await.unwrap_err();
             store.delete("key").await.unwrap_err();
         }),
-        Err(error) => writeln!(std::io::stderr(), "{error}").unwrap(),
+        Err(error) => writeln!(std::io::stderr().lock(), "{error}").unwrap(),
     }
 }
 
