@@ -9,7 +9,7 @@ use milena_client::{
     Client, ClientError, CommittedOffset, CommittedOffsets, FetchOptions, NewTopic, OffsetSpec,
     ProducerState, Record, RpcClient,
 };
-use milena_mirror_client::source::client_config;
+use milena_mirror_requests::source::client_config;
 use milena_runtime::Runtime;
 use milena_sim_cluster::cluster::Cluster;
 use milena_sim_cluster::plan::{CONTROLLER_PORT, PORT, Plan};

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use milena_maintenance::throttle::Marks;
 use milena_metadata::{ConfigResource, Image};
+use milena_placement_rules::throttle::Marks;
 use milena_runtime::Runtime;
 
 use super::wait::{POLL_INTERVAL, TIMEOUT, last_client, until};

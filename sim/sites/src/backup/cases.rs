@@ -13,8 +13,8 @@ use milena_client::{
     NodeId, OffsetSpec, Producer, ProducerConfig, ProducerRecord, TransactionConfig,
     TransactionalProducer,
 };
-use milena_mirror::backup::{BackupRequest, Bookmark, OffsetChange, Placement, from_result};
-use milena_mirror_client::{backups, control};
+use milena_mirror_requests::{backups, control};
+use milena_mirror_rules::backup::{BackupRequest, Bookmark, OffsetChange, Placement, from_result};
 use milena_runtime::{Runtime, select};
 use milena_sim_cluster::plan::Plan;
 use milena_types::{ErrorCode, Offset};
@@ -110,7 +110,7 @@ fn verify_and_restore_name_each_damaged_object() {
                 assert_eq!(said.is_ok(), has_grown && name.contains("packs"), "{name}");
 
                 for mirror in control::list(&lab.east.client).await.unwrap().keys() {
-                    milena_mirroring::delete(&lab.east.client, mirror, true)
+                    milena_mirror_admin::delete(&lab.east.client, mirror, true)
                         .await
                         .unwrap();
                     lab.context.world.sleep(Duration::from_millis(100)).await;
@@ -263,7 +263,10 @@ fn a_commit_breaks_a_hold_that_nobody_ends() {
 
         // Commits now have a rest.
         assert_ne!(tell(BackupRequest::Begin(8)).await, 0);
-        lab.context.world.sleep(milena_mirror::hold::REST).await;
+        lab.context
+            .world
+            .sleep(milena_mirror_rules::hold::REST)
+            .await;
         assert_eq!(tell(BackupRequest::Begin(9)).await, 0);
     });
 }

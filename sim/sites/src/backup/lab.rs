@@ -7,7 +7,7 @@ use milena_backup::format::CheckpointId;
 use milena_backup::restorer::{Request, prepare, restore};
 use milena_backup::writer::{self, Job, Mode};
 use milena_backup::{Archive, Error};
-use milena_mirror_client::control;
+use milena_mirror_requests::control;
 use milena_runtime::{Runtime, StoreLocation};
 use milena_world::Bucket;
 

@@ -12,7 +12,7 @@ use milena_client::{
     AclBinding, AclFilter, ConfigChange, Configured, Offset, Operation, PatternType, Permission,
     Producer, ProducerConfig, ProducerRecord, ResourceType,
 };
-use milena_mirror_client::backups;
+use milena_mirror_requests::backups;
 
 use super::checks::SOUND;
 use super::lab::Lab;

@@ -10,15 +10,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::select;
+use milena_broker_admin::healing::{self, Order};
+use milena_broker_admin::moves::Pace;
+use milena_broker_admin::request::ask_any;
+use milena_broker_admin::{Problem, balance, drain, roll};
 use milena_client::{ClientError, ConfigChange, Configured, Move};
 use milena_sim_cluster::cluster::Cluster;
 use milena_sim_cluster::plan::typed::{Arguments, arguments, words};
 use milena_sim_cluster::plan::{Args, Plan};
 use milena_types::NodeId;
-use milena_upkeep::healing::{self, Order};
-use milena_upkeep::moves::Pace;
-use milena_upkeep::request::ask_any;
-use milena_upkeep::{Problem, balance, drain, roll};
 use milena_wire::messages::unregister_broker_request::UnregisterBrokerRequest;
 use milena_world::Stream;
 

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use milena_broker_admin::balance::{Progress, Proposal, Watcher};
+use milena_broker_admin::roll::{self, Restarter};
+use milena_broker_admin::{Operator, Problem};
 use milena_runtime::BoxFuture;
 use milena_sim_cluster::cluster::Cluster;
-use milena_upkeep::balance::{Progress, Proposal, Watcher};
-use milena_upkeep::roll::{self, Restarter};
-use milena_upkeep::{Operator, Problem};
 
 pub struct Person(pub Cluster);
 

@@ -6,9 +6,9 @@ use milena_client::{
     AclBinding, AclFilter, CommittedOffset, CommittedOffsets, ConfigChange, Configured, Operation,
     PatternType, Permission, Producer, ProducerConfig, ProducerRecord, ResourceType,
 };
-use milena_mirror::protocol::Command;
-use milena_mirror::{Options, Phase};
-use milena_mirror_client::control;
+use milena_mirror_requests::control;
+use milena_mirror_rules::protocol::Command;
+use milena_mirror_rules::{Options, Phase};
 use milena_types::{ErrorCode, Offset, TopicPartition};
 
 use super::lab::{Lab, NAME, say};
@@ -22,7 +22,7 @@ pub async fn pause(lab: &Lab) {
 }
 
 pub async fn resume(lab: &Lab, accepts_loss: bool) {
-    let command = async || milena_mirroring::resume(&lab.west.client, NAME, accepts_loss).await;
+    let command = async || milena_mirror_admin::resume(&lab.west.client, NAME, accepts_loss).await;
     for partition in lab.west.eventually("resuming", command).await {
         say(&format!("accepted the loss in {partition}"));
     }

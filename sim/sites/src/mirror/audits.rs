@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use milena_client::{AclBinding, AclFilter, Operation, Permission, ResourceType};
-use milena_mirror::cut_over::first_producer_id;
-use milena_mirror::{CopyError, Login, Options};
-use milena_mirror_client::control;
-use milena_mirroring::{
+use milena_mirror_admin::{
     Kind, Patterns, Terms, audit_promotion, delete, failover, patterns, promote, reverse,
 };
+use milena_mirror_requests::control;
+use milena_mirror_rules::cut_over::first_producer_id;
+use milena_mirror_rules::{CopyError, Login, Options};
 use milena_types::{ErrorCode, Offset};
 use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_client::{Bytes, FetchOptions};
-use milena_mirror::MirrorReport;
+use milena_mirror_rules::MirrorReport;
 use milena_types::Isolation::{ReadCommitted, ReadUncommitted};
 use milena_types::{Offset, TopicPartition};
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use milena_client::{Bytes, Configured, OffsetSpec};
-use milena_mirroring::{Finding, Kind};
+use milena_mirror_admin::{Finding, Kind};
 use milena_types::Isolation::ReadCommitted;
 use milena_types::TopicPartition;
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use milena_mirror::{Login, MirrorReport, Options, PartitionReport};
-use milena_mirror_client::control;
-use milena_mirroring::{Pair, Terms};
+use milena_mirror_admin::{Pair, Terms};
+use milena_mirror_requests::control;
+use milena_mirror_rules::{Login, MirrorReport, Options, PartitionReport};
 use milena_types::TopicPartition;
 
 use crate::context::Context;
@@ -77,7 +77,7 @@ impl Lab {
     /// Kills `command` at some moment, and then repeats it until it succeeds.
     pub async fn interrupted<T>(
         &self,
-        command: impl AsyncFn() -> milena_mirror_client::Result<T>,
+        command: impl AsyncFn() -> milena_mirror_requests::Result<T>,
     ) -> T {
         let lifetime = Duration::from_millis(self.context.draw(2_000));
         if let Ok(Ok(done)) = self.context.users.timeout(lifetime, command()).await {
@@ -106,7 +106,7 @@ impl Lab {
 
     pub async fn mirror(&self, options: Options) {
         let create = async || {
-            milena_mirroring::create(
+            milena_mirror_admin::create(
                 self.pair(),
                 self.east.servers.clone(),
                 Login::default(),
@@ -132,7 +132,7 @@ impl Lab {
     }
 
     pub async fn findings(&self, pair: Pair<'_>) -> Vec<String> {
-        let verify = async || milena_mirroring::verify(pair, &say).await;
+        let verify = async || milena_mirror_admin::verify(pair, &say).await;
         self.west
             .eventually("verifying", verify)
             .await

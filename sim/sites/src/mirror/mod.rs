@@ -18,8 +18,8 @@ use std::time::Duration;
 
 use futures_util::future::join5;
 use milena_client::{OffsetSpec, Record};
-use milena_mirror::Login;
-use milena_mirroring::{Outcome, failover, promote, reverse};
+use milena_mirror_admin::{Outcome, failover, promote, reverse};
+use milena_mirror_rules::Login;
 use milena_sim_cluster::plan::Args;
 use milena_sim_cluster::plan::typed::{Arguments, arguments};
 use milena_types::Isolation::ReadUncommitted;

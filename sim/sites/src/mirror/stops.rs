@@ -6,11 +6,11 @@ use milena_client::{
     Client, CommittedOffset, CommittedOffsets, ConfigChange, Configured, Move, Producer,
     ProducerConfig, ProducerRecord, TransactionConfig, TransactionalProducer,
 };
-use milena_mirror::protocol::{COPIER_CLIENT_ID, Command};
-use milena_mirror::{CopyError, Login, Options, Phase};
-use milena_mirror_client::control;
-use milena_mirror_client::source::client_config;
-use milena_mirroring::{create, delete, failover, promote, resume, reverse};
+use milena_mirror_admin::{create, delete, failover, promote, resume, reverse};
+use milena_mirror_requests::control;
+use milena_mirror_requests::source::client_config;
+use milena_mirror_rules::protocol::{COPIER_CLIENT_ID, Command};
+use milena_mirror_rules::{CopyError, Login, Options, Phase};
 use milena_sim_cluster::plan::Plan;
 use milena_types::{ErrorCode, NodeId, Offset, TopicPartition};
 
@@ -61,7 +61,7 @@ pub(super) async fn stops_with(lab: &Lab, error: CopyError) {
 
 #[track_caller]
 pub(super) fn assert_refused<T: std::fmt::Debug>(
-    result: milena_mirror_client::Result<T>,
+    result: milena_mirror_requests::Result<T>,
     words: &str,
 ) {
     let error = result.unwrap_err().to_string();
@@ -82,7 +82,7 @@ fn a_copy_is_read_only_and_is_not_overwritten() {
             Err(ErrorCode::PolicyViolation)
         );
 
-        let second = milena_mirroring::Pair {
+        let second = milena_mirror_admin::Pair {
             name: "second",
             ..lab.pair()
         };

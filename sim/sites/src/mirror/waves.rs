@@ -8,8 +8,8 @@ use std::num::NonZeroU64;
 use std::time::Duration;
 
 use milena_client::{OffsetSpec, Permission};
-use milena_mirror::Options;
-use milena_mirroring::{Kind, Terms, audit_promotion, promote, verify};
+use milena_mirror_admin::{Kind, Terms, audit_promotion, promote, verify};
+use milena_mirror_rules::Options;
 use milena_types::Isolation::ReadUncommitted;
 use milena_types::Offset;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use milena_client::{Bytes, OffsetSpec, Record};
 use milena_metadata::Image;
-use milena_mirror::{CopyError, MirrorReport};
+use milena_mirror_rules::{CopyError, MirrorReport};
 use milena_sim_cluster::plan::Plan;
 use milena_sim_cluster::plan::drills::COMPARED;
 use milena_sim_cluster::plan::security::SPARE_TOPICS;

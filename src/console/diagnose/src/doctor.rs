@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use futures_util::future::{join, join_all, join4};
 use milena_client::{Client, Cluster};
-use milena_mirror::Phase;
-use milena_mirror_client::{backups, control};
+use milena_mirror_requests::{backups, control};
+use milena_mirror_rules::Phase;
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, NodeId, Timestamp};
 use milena_wire::messages::describe_quorum_response::PartitionData as Quorum;

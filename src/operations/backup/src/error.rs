@@ -76,11 +76,11 @@ impl From<RpcError> for Error {
     }
 }
 
-impl From<milena_mirror_client::Error> for Error {
-    fn from(error: milena_mirror_client::Error) -> Error {
+impl From<milena_mirror_requests::Error> for Error {
+    fn from(error: milena_mirror_requests::Error) -> Error {
         match error {
-            milena_mirror_client::Error::Client(error) => error.into(),
-            milena_mirror_client::Error::Refused(reason) => Error::Refused(reason),
+            milena_mirror_requests::Error::Client(error) => error.into(),
+            milena_mirror_requests::Error::Refused(reason) => Error::Refused(reason),
         }
     }
 }

@@ -7,7 +7,7 @@ use std::str::FromStr;
 
 use milena_batch::{Batch, Compression, Limits, compress, crc32c, decompress};
 use milena_client::Bytes;
-use milena_mirror::backup::ScramLogin;
+use milena_mirror_rules::backup::ScramLogin;
 use milena_text::date::iso;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use milena_client::{Client, ClientError, Configured, NodeId, RpcError};
-use milena_mirror::backup::{BackupRequest, ScramLogin, from_result};
-use milena_mirror_client::{check, incomplete};
+use milena_mirror_requests::{check, incomplete};
+use milena_mirror_rules::backup::{BackupRequest, ScramLogin, from_result};
 use milena_wire::Str;
 use milena_wire::messages::alter_user_scram_credentials_request::{
     AlterUserScramCredentialsRequest, ScramCredentialUpsertion,

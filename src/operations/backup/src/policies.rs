@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use milena_client::{
     AclBinding, AclFilter, Client, ErrorCode, Operation, PatternType, Permission, ResourceType,
 };
-use milena_mirror_client::{check, incomplete};
+use milena_mirror_requests::{check, incomplete};
 use milena_wire::Str;
 use milena_wire::messages::alter_client_quotas_request::{
     AlterClientQuotasRequest, EntityData, EntryData, OpData,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use milena_client::{Client, Configured, ErrorCode};
-use milena_mirror_client::{check, incomplete};
+use milena_mirror_requests::{check, incomplete};
 use milena_wire::Str;
 use milena_wire::messages::describe_configs_request::{
     DescribeConfigsRequest, DescribeConfigsResource,

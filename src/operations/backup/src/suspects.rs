@@ -3,7 +3,7 @@
 
 use futures_util::StreamExt;
 use milena_client::Client;
-use milena_mirror_client::backups::{self, BackupStatus};
+use milena_mirror_requests::backups::{self, BackupStatus};
 
 use crate::archive::Archive;
 use crate::error::{Error, Result};

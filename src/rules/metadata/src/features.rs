@@ -67,8 +67,8 @@ static SUPPORTED: &[(&str, RangeInclusive<i16>)] = &[
 
 /// Milena's feature for mirrors. Only the first mirror of a cluster turns it on.
 static MIRRORS: (&str, RangeInclusive<i16>) = (
-    milena_mirror::protocol::FEATURE,
-    0..=milena_mirror::protocol::WAVES_LEVEL,
+    milena_mirror_rules::protocol::FEATURE,
+    0..=milena_mirror_rules::protocol::WAVES_LEVEL,
 );
 
 /// The features that every node names when it registers.

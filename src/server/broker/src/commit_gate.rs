@@ -1,7 +1,7 @@
 //! Lets a backup delay the commits of transactions for a moment, so that it finds none half done.
 //! [`Holds`] has the rules.
 
-use milena_mirror::hold::Holds;
+use milena_mirror_rules::hold::Holds;
 use milena_runtime::{Runtime, Shared, Signal};
 
 pub(crate) struct CommitGate {

@@ -1,7 +1,7 @@
 //! What the broker needs from the tasks that copy for its mirrors, which the node starts.
 
 use milena_metrics::Report;
-use milena_mirror::BrokerReport;
+use milena_mirror_rules::BrokerReport;
 
 use crate::snapshot::Snapshot;
 

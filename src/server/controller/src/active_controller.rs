@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_healing::{Attendance, Round, View};
+use milena_healing_rules::{Attendance, Round, View};
 use milena_history::{History, NewEvent};
 use milena_machine::{Decide, Note, Now};
 use milena_metadata::{

@@ -1,11 +1,11 @@
-//! Runs the rounds of [`milena_healing`] while this node is the active controller. A round grows
+//! Runs the rounds of [`milena_healing_rules`] while this node is the active controller. A round grows
 //! with the cluster, so it runs on neither the controller's task nor its lane.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use milena_config::Settings;
-use milena_healing::{Healer, Status};
+use milena_healing_rules::{Healer, Status};
 use milena_metrics::{Metric, Report};
 use milena_runtime::sync::oneshot;
 use milena_runtime::{Lane, Runtime, Shared, select};

@@ -51,7 +51,7 @@ mod tests;
 use std::sync::Arc;
 
 pub use channel::{Channel, ChannelConfig, Unreachable};
-use milena_healing::{Round, View};
+use milena_healing_rules::{Round, View};
 use milena_history::History;
 use milena_metadata::{CommittedReply, Image, Request, Requester, Settings};
 use milena_metalog::MetaLog;

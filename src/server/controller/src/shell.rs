@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_healing::MoveEvents;
+use milena_healing_rules::MoveEvents;
 use milena_history::{History, Subject};
 use milena_metadata::{ConfigResource, DecisionEvents, Image, Request, RequestInput, Settings};
 use milena_metalog::{AppendError, MetaEvent};

@@ -19,8 +19,8 @@ pub(super) mod transaction;
 mod transaction_steps;
 pub(super) mod unknown;
 
-use milena_mirror::backup::Placement;
-use milena_mirror::protocol::{COPIER_CLIENT_ID, RESOURCE};
+use milena_mirror_rules::backup::Placement;
+use milena_mirror_rules::protocol::{COPIER_CLIENT_ID, RESOURCE};
 use milena_types::ErrorCode;
 use milena_wire::ApiKey;
 use milena_wire::messages::incremental_alter_configs_request::IncrementalAlterConfigsRequest;

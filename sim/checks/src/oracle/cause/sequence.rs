@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use milena_log::producers::BATCHES_RETAINED;
-use milena_mirror::cut_over::PRODUCER_ID_RANGE;
+use milena_mirror_rules::cut_over::PRODUCER_ID_RANGE;
 use milena_types::{ErrorCode, ProducerEpoch, ProducerId};
 use milena_wire::messages::produce_request::ProduceRequest;
 

@@ -21,7 +21,7 @@ const TOPIC_RESOURCE: i8 = 2;
 const COPY_RESOURCE: i8 = 78;
 /// The keys without which a mirror or a copy does not exist.
 const DEFINING_KEYS: [(i8, &str); 2] = [
-    (milena_mirror::protocol::RESOURCE, "definition"),
+    (milena_mirror_rules::protocol::RESOURCE, "definition"),
     (COPY_RESOURCE, "origin"),
 ];
 /// The leader in a change that keeps the leader.

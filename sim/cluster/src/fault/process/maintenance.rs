@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
+use milena_broker_admin::balance::{self, Progress, Proposal, Watcher};
+use milena_broker_admin::roll::{self, Node, Restarter};
+use milena_broker_admin::{Error, Operator, Problem};
 use milena_client::{Client, ClientConfig, HostPort};
 use milena_runtime::{BoxFuture, Shared, select};
-use milena_upkeep::balance::{self, Progress, Proposal, Watcher};
-use milena_upkeep::roll::{self, Node, Restarter};
-use milena_upkeep::{Error, Operator, Problem};
 
 use crate::cluster::Cluster;
 use crate::fault::{Chance, Family, Kind, Outage, Target, kind};

@@ -1,11 +1,11 @@
 //! Moves partitions to other brokers, cancels and lists moves, and elects leaders.
 
 use clap::Args;
+use milena_broker_admin::moves::{self, at_pace, reassignments};
 use milena_client::{Client, Cluster, Move};
 use milena_host::Host;
 use milena_terminal::{Problem, output};
 use milena_types::{NodeId, PartitionIndex, TopicName, TopicPartition};
-use milena_upkeep::moves::{self, at_pace, reassignments};
 use serde_json::json;
 
 use super::operator::Terminal;

@@ -1,9 +1,9 @@
-//! The user at a terminal, as the procedures of `milena-upkeep` see them.
+//! The user at a terminal, as the procedures of `milena-broker-admin` see them.
 
+use milena_broker_admin::Operator;
 use milena_host::Host;
 use milena_runtime::BoxFuture;
 use milena_terminal::{Problem, output};
-use milena_upkeep::Operator;
 
 /// Prints what a procedure says, and interrupts it at a signal.
 pub struct Terminal<'a>(pub &'a Host);

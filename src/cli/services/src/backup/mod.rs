@@ -14,7 +14,7 @@ use milena_backup::Archive;
 use milena_backup::writer::{self, Event, Mode};
 use milena_client::{Client, HostPort, SecuritySettings};
 use milena_host::Host;
-use milena_mirror_client::source::client_config;
+use milena_mirror_requests::source::client_config;
 use milena_runtime::{BoxFuture, select};
 use milena_terminal::{Problem, output};
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use milena_backup::rehearsal::{self, Rehearsal, Report};
 use milena_backup::{Archive, Error};
 use milena_client::Client;
-use milena_mirror_client::backups;
+use milena_mirror_requests::backups;
 use milena_runtime::{Runtime, Shared};
 use milena_terminal::Problem;
 

@@ -1,7 +1,7 @@
 //! The backups on the page of the cluster.
 
 use milena_access::{Need, Operation};
-use milena_mirror_client::backups;
+use milena_mirror_requests::backups;
 use milena_types::TopicName;
 use serde_json::{Value as Json, json};
 

@@ -1,7 +1,7 @@
 //! What healing plans and does.
 
 use milena_access::{Need, Operation};
-use milena_upkeep::healing::{self, Status};
+use milena_broker_admin::healing::{self, Status};
 
 use crate::call::Call;
 use crate::error::{Error, Result};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use milena_client::{Client, Cluster};
-use milena_mirror_client::control;
+use milena_mirror_requests::control;
 use serde_json::{Value as Json, json};
 
 /// A broker that hangs must not hold up the page.

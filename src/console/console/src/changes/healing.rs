@@ -1,7 +1,7 @@
 //! Applies, pauses, resumes and cancels healing.
 
 use milena_access::{Need, Operation};
-use milena_upkeep::healing::{self, MoveStatus, Order, Problem, Status};
+use milena_broker_admin::healing::{self, MoveStatus, Order, Problem, Status};
 use serde::Deserialize;
 use serde_json::json;
 

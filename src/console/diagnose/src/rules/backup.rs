@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use milena_mirror_client::backups::{BackupStatus, TOPIC};
+use milena_mirror_requests::backups::{BackupStatus, TOPIC};
 use milena_types::Timestamp;
 
 use crate::finding::Finding;

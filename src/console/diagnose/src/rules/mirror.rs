@@ -1,6 +1,6 @@
 //! Mirrors that do not follow their source.
 
-use milena_mirror::{MirrorReport, Phase};
+use milena_mirror_rules::{MirrorReport, Phase};
 
 use crate::finding::Finding;
 use crate::text::count;

@@ -7,7 +7,7 @@ mod sample;
 use std::time::Duration;
 
 use milena_client::Client;
-use milena_mirror_client::backups::{self, Publisher, RehearsalStatus};
+use milena_mirror_requests::backups::{self, Publisher, RehearsalStatus};
 use milena_runtime::BoxFuture;
 
 use self::reading::Comparison;

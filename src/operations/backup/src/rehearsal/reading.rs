@@ -7,7 +7,7 @@ use milena_client::{
     Client, ClientError, FetchOptions, Isolation, Offset, OffsetSpec, PartitionIndex, Record,
     TopicName, TopicPartition,
 };
-use milena_mirror::patterns::listed;
+use milena_mirror_rules::patterns::listed;
 
 use super::sample::Digest;
 use crate::error::{Result, refuse};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use milena_client::{Client, CommittedOffset, ErrorCode, GroupFilter, GroupState};
-use milena_mirror_client::groups::Ranges;
+use milena_mirror_requests::groups::Ranges;
 
 use super::plan::Plan;
 use crate::error::{Result, refuse};

@@ -30,10 +30,10 @@ mod survey;
 mod topics;
 
 use milena_client::Client;
-use milena_mirror::protocol::Command;
-use milena_mirror::{Login, Mirror, MirrorReport, Options, Phase, Source};
-use milena_mirror_client::control;
-use milena_mirror_client::groups::ranges;
+use milena_mirror_requests::control;
+use milena_mirror_requests::groups::ranges;
+use milena_mirror_rules::protocol::Command;
+use milena_mirror_rules::{Login, Mirror, MirrorReport, Options, Phase, Source};
 use milena_probe::always;
 use milena_runtime::BoxFuture;
 
@@ -129,7 +129,7 @@ pub fn restore<'a>(
             .await?;
         }
 
-        let outcome = milena_mirroring::failover(target, &plan.mirror, &|_| {}).await?;
+        let outcome = milena_mirror_admin::failover(target, &plan.mirror, &|_| {}).await?;
         if let Some(shortfall) = first_shortfall(plan, &outcome.report) {
             return refuse(format!("the topics take writes, but {shortfall}"));
         }

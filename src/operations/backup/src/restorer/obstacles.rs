@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use milena_client::{Client, Operation};
-use milena_mirror::patterns::listed;
+use milena_mirror_rules::patterns::listed;
 use milena_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use milena_wire::messages::describe_log_dirs_request::DescribeLogDirsRequest;
 

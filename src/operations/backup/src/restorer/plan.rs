@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use milena_batch::crc32c;
 use milena_client::{Client, Cluster, CommittedOffset, CommittedOffsets};
 use milena_config::{RESTORE_FROM, topic_key};
-use milena_mirror::patterns::Matches;
-use milena_mirror::protocol::encode;
-use milena_mirror::{MirrorReport, Options, Selection};
-use milena_mirror_client::control;
-use milena_mirror_client::topics::{FOLLOWED, SEGMENT_BYTES_MIN};
+use milena_mirror_requests::control;
+use milena_mirror_requests::topics::{FOLLOWED, SEGMENT_BYTES_MIN};
+use milena_mirror_rules::patterns::Matches;
+use milena_mirror_rules::protocol::encode;
+use milena_mirror_rules::{MirrorReport, Options, Selection};
 
 use milena_types::{Offset, PartitionIndex, TopicName, TopicPartition};
 

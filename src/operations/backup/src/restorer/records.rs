@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, VecDeque};
 use futures_util::future::join;
 use futures_util::stream::{BoxStream, StreamExt};
 use milena_client::{Bytes, Client};
-use milena_mirror::MirrorReport;
-use milena_mirror::backup::Placement;
-use milena_mirror::follow::bridge;
+use milena_mirror_rules::MirrorReport;
+use milena_mirror_rules::backup::Placement;
+use milena_mirror_rules::follow::bridge;
 use milena_types::{Offset, PartitionIndex, Timestamp, TopicId, TopicPartition};
 
 use super::plan::Plan;

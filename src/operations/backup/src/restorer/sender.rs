@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use milena_client::{Bytes, Client};
-use milena_mirror::backup::Placement;
-use milena_mirror_client::{check, incomplete};
+use milena_mirror_requests::{check, incomplete};
+use milena_mirror_rules::backup::Placement;
 use milena_runtime::Shared;
 use milena_types::{NodeId, TopicId, TopicPartition};
 use milena_wire::messages::produce_request::{

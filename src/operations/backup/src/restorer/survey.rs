@@ -7,8 +7,8 @@ use std::ops::Range;
 use futures_util::StreamExt;
 use milena_batch::Batch;
 use milena_client::Bytes;
-use milena_mirror::OpenTransaction;
-use milena_mirror::follow::bridge;
+use milena_mirror_rules::OpenTransaction;
+use milena_mirror_rules::follow::bridge;
 use milena_types::{Offset, Timestamp};
 
 use crate::archive::Archive;

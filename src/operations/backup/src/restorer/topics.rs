@@ -2,9 +2,9 @@
 
 use milena_client::{Client, ConfigChange, Configured, ErrorCode, NewTopic};
 use milena_config::DELETION_PROTECTION;
-use milena_mirror::MirrorReport;
-use milena_mirror_client::check;
-use milena_mirror_client::topics::{as_copy, origin};
+use milena_mirror_requests::check;
+use milena_mirror_requests::topics::{as_copy, origin};
+use milena_mirror_rules::MirrorReport;
 use milena_wire::messages::create_topics_request::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };

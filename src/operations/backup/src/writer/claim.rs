@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_client::Bytes;
-use milena_mirror_client::backups::CLOCK_SKEW_MAX_MS;
+use milena_mirror_requests::backups::CLOCK_SKEW_MAX_MS;
 use milena_runtime::{ObjectInfo, Shared};
 use milena_types::Instant;
 

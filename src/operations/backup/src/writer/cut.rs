@@ -13,12 +13,12 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use milena_client::Client;
-use milena_mirror::Phase;
-use milena_mirror::backup::BackupRequest;
-use milena_mirror::patterns::listed;
-use milena_mirror_client::control;
-use milena_mirror_client::source::{EARLIEST, LATEST, Route, list_offsets};
-use milena_mirror_client::topics::FOLLOWED;
+use milena_mirror_requests::control;
+use milena_mirror_requests::source::{EARLIEST, LATEST, Route, list_offsets};
+use milena_mirror_requests::topics::FOLLOWED;
+use milena_mirror_rules::Phase;
+use milena_mirror_rules::backup::BackupRequest;
+use milena_mirror_rules::patterns::listed;
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, Instant, NodeId, TopicName, TopicPartition};
 

@@ -14,7 +14,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use milena_mirror_client::backups::CLOCK_SKEW_MAX_MS;
+use milena_mirror_requests::backups::CLOCK_SKEW_MAX_MS;
 use milena_runtime::BoxFuture;
 
 use crate::archive::Archive;

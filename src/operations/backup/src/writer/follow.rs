@@ -4,8 +4,8 @@
 //! checkpoints keep the old copy.
 
 use milena_batch::{Batch, BatchHeader};
-use milena_mirror::follow::{Follower, Local};
-use milena_mirror::{CopyError, Position};
+use milena_mirror_rules::follow::{Follower, Local};
+use milena_mirror_rules::{CopyError, Position};
 use milena_types::Offset;
 
 use crate::format::{Fingerprint, SavedLog};

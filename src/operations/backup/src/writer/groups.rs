@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use milena_client::{Client, ErrorCode, NodeId, Offset, RpcClient};
-use milena_mirror::backup::OffsetChange;
-use milena_mirror::offsets::queue_start;
-use milena_mirror_client::{check, incomplete};
+use milena_mirror_requests::{check, incomplete};
+use milena_mirror_rules::backup::OffsetChange;
+use milena_mirror_rules::offsets::queue_start;
 use milena_wire::Str;
 use milena_wire::messages::list_groups_request::ListGroupsRequest;
 use milena_wire::messages::offset_fetch_request::{OffsetFetchRequest, OffsetFetchRequestGroup};

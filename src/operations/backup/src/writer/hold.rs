@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use milena_client::Client;
-use milena_mirror::backup::{BackupRequest, Bookmark, Ends, OffsetChange, from_result};
-use milena_mirror_client::incomplete;
+use milena_mirror_requests::incomplete;
+use milena_mirror_rules::backup::{BackupRequest, Bookmark, Ends, OffsetChange, from_result};
 use milena_types::internal_topics::CONSUMER_OFFSETS;
 use milena_types::{ErrorCode, NodeId};
 use serde::de::DeserializeOwned;

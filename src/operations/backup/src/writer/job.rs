@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use milena_mirror::{Options, Selection};
+use milena_mirror_rules::{Options, Selection};
 
 use crate::format::Part;
 

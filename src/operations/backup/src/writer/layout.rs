@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use milena_client::{Client, Cluster};
-use milena_mirror_client::backups;
-use milena_mirror_client::source::Route;
+use milena_mirror_requests::backups;
+use milena_mirror_requests::source::Route;
 use milena_tiering::METADATA_TOPIC;
 use milena_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use milena_types::{NodeId, TopicId, TopicName, TopicPartition};

@@ -21,8 +21,8 @@ mod session;
 use std::time::Duration;
 
 use milena_client::Client;
-use milena_mirror::patterns::Matches;
-use milena_mirror_client::backups::{self, BackupStatus};
+use milena_mirror_requests::backups::{self, BackupStatus};
+use milena_mirror_rules::patterns::Matches;
 use milena_runtime::{BoxFuture, select};
 use milena_types::Instant;
 

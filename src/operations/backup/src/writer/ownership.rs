@@ -1,7 +1,7 @@
 //! Makes sure that a prefix and a cluster belong together.
 
 use milena_client::{Bytes, Client, Offset};
-use milena_mirror_client::backups::BackupStatus;
+use milena_mirror_requests::backups::BackupStatus;
 use milena_tiering::quorums::{are_recovered_apart, recoveries};
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 

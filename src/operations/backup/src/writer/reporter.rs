@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use milena_client::Client;
-use milena_mirror_client::backups::{BackupStatus, Publisher};
+use milena_mirror_requests::backups::{BackupStatus, Publisher};
 use milena_runtime::Runtime;
 
 use crate::format::{Checkpoint, CheckpointId};

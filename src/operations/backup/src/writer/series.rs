@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use milena_client::{Client, RpcClient};
-use milena_mirror::CopyError;
-use milena_mirror::follow::Follower;
-use milena_mirror_client::source::{self, Answer, Wanted};
+use milena_mirror_requests::source::{self, Answer, Wanted};
+use milena_mirror_rules::CopyError;
+use milena_mirror_rules::follow::Follower;
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, Instant, LeaderEpoch, NodeId, Offset};
 

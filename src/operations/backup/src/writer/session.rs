@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use milena_client::Client;
-use milena_mirror_client::backups::CLOCK_SKEW_MAX_MS;
+use milena_mirror_requests::backups::CLOCK_SKEW_MAX_MS;
 use milena_probe::always;
 use milena_runtime::{Lane, Task};
 use milena_types::Instant;

@@ -1,9 +1,9 @@
 //! The commands for mirrors, and the creation of their topics. A copy must never become writable in
 //! any other way than by its cut-over.
 
-use milena_mirror::cut_over::first_producer_id;
-use milena_mirror::protocol::{Command, FEATURE, Update, WAVES_LEVEL, decode, encode};
-use milena_mirror::{
+use milena_mirror_rules::cut_over::first_producer_id;
+use milena_mirror_rules::protocol::{Command, FEATURE, Update, WAVES_LEVEL, decode, encode};
+use milena_mirror_rules::{
     Login, Mirror, Options, Origin, PartitionState, Phase, Selection, Truncation,
     belongs_to_cluster,
 };

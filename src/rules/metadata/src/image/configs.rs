@@ -31,7 +31,7 @@ impl ConfigResource {
     /// The resource type of groups.
     pub const GROUP: i8 = 32;
     /// Milena's resource type of mirrors.
-    pub const MIRROR: i8 = milena_mirror::protocol::RESOURCE;
+    pub const MIRROR: i8 = milena_mirror_rules::protocol::RESOURCE;
     /// Milena's resource type of the topics of mirrors, whose names are topic ids.
     pub const COPY: i8 = Self::MIRROR + 1;
 

@@ -7,8 +7,10 @@
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 
-use milena_mirror::protocol::decode;
-use milena_mirror::{Gate, LastKnown, Login, Mirror, Origin, PartitionState, Phase, Selection};
+use milena_mirror_rules::protocol::decode;
+use milena_mirror_rules::{
+    Gate, LastKnown, Login, Mirror, Origin, PartitionState, Phase, Selection,
+};
 use milena_security::SharedMap;
 use milena_types::{PartitionIndex, TopicId};
 use milena_wire::messages::config_record::ConfigRecord;
@@ -271,6 +273,6 @@ impl Image {
 
     /// Whether the cluster has had a mirror.
     pub fn supports_mirrors(&self) -> bool {
-        self.feature(milena_mirror::protocol::FEATURE) > 0
+        self.feature(milena_mirror_rules::protocol::FEATURE) > 0
     }
 }

@@ -1,7 +1,7 @@
 //! A cluster never has both a mirror and a node that would not respect it.
 
-use milena_mirror::protocol::{Command, FEATURE, WAVES_LEVEL, decode, encode};
-use milena_mirror::{Gate, Login, Mirror, Options, Origin, PartitionState, Phase, Source};
+use milena_mirror_rules::protocol::{Command, FEATURE, WAVES_LEVEL, decode, encode};
+use milena_mirror_rules::{Gate, Login, Mirror, Options, Origin, PartitionState, Phase, Source};
 
 use milena_wire::messages::config_record::ConfigRecord;
 use milena_wire::messages::topic_record::TopicRecord;

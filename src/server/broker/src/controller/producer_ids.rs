@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use milena_metadata::{Reply, Request};
-use milena_mirror::cut_over::PRODUCER_ID_RANGE;
+use milena_mirror_rules::cut_over::PRODUCER_ID_RANGE;
 use milena_probe::{always, buggify};
 use milena_runtime::sync::Mutex;
 use milena_types::{ErrorCode, ProducerId};

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use milena_metadata::ConfigResource;
 use milena_meter::{Meter, allocations};
-use milena_mirror::protocol::Command;
-use milena_mirror::{Login, Mirror, Options, Phase, Source};
+use milena_mirror_rules::protocol::Command;
+use milena_mirror_rules::{Login, Mirror, Options, Phase, Source};
 use milena_runtime::Lane;
 use milena_types::Timestamp;
 use milena_wire::Str;

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
+use milena_broker_admin::disks;
 use milena_client::{Client, LogDir};
 use milena_host::Host;
 use milena_runtime::Runtime;
 use milena_terminal::{Problem, output};
 use milena_types::{NodeId, TopicName, TopicPartition};
-use milena_upkeep::disks;
 use serde_json::{Value, json};
 
 use super::sizes::size;

@@ -5,11 +5,11 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use clap::Args;
+use milena_broker_admin::features::{self, Direction, Feature, Update};
 use milena_client::Client;
 use milena_metadata::{KRAFT_VERSION, levels_of_release};
 use milena_runtime::Runtime;
 use milena_terminal::{Problem, output};
-use milena_upkeep::features::{self, Direction, Feature, Update};
 use serde_json::json;
 
 use crate::command::Bootstrap;

@@ -1,9 +1,9 @@
 //! `milena cluster heal`: shows what healing plans and does, and applies, pauses or cancels that.
 
 use clap::Args;
+use milena_broker_admin::healing::{self, MoveStatus, Order, Status};
 use milena_runtime::Runtime;
 use milena_terminal::{Problem, output};
-use milena_upkeep::healing::{self, MoveStatus, Order, Status};
 use serde_json::json;
 
 use super::sizes::size;

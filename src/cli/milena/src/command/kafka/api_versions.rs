@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
+use milena_broker_admin::request;
 use milena_runtime::Runtime;
 use milena_terminal::output;
-use milena_upkeep::request;
 use milena_wire::messages::api_versions_response::ApiVersion;
 use milena_wire::messages::describe_cluster_response::DescribeClusterBroker;
 use milena_wire::{ApiKey, ApiListener};

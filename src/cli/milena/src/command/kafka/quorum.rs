@@ -1,13 +1,13 @@
 //! `kafka-metadata-quorum`.
 
 use clap::{ArgGroup, Args, Subcommand};
+use milena_broker_admin::quorum;
 use milena_config::{Endpoint, ServerConfig, resolve_providers};
 use milena_log::meta_properties::MetaProperties;
 use milena_runtime::Runtime;
 use milena_terminal::input::sources::{self, LocalSources};
 use milena_terminal::output;
 use milena_types::Uuid;
-use milena_upkeep::quorum;
 use milena_wire::Str;
 use milena_wire::messages::add_raft_voter_request::{AddRaftVoterRequest, Listener};
 use milena_wire::messages::describe_quorum_response::{Node, PartitionData, ReplicaState};

@@ -3,10 +3,10 @@
 use std::fmt::Display;
 use std::time::Duration;
 
+use milena_broker_admin::quorum;
 use milena_client::Client;
 use milena_runtime::Runtime;
 use milena_terminal::{Problem, output};
-use milena_upkeep::quorum;
 
 use super::node::{CLIENT_FILE, write};
 use super::release::options;

@@ -3,11 +3,11 @@
 //!
 //! Each claim notes the role of its volume. That is all there is to ask while the cluster is down.
 
+use milena_broker_admin::moves::{Pace, all_partitions, reassignments, settled};
+use milena_broker_admin::{brokers, cordon, drain};
 use milena_host::Host;
 use milena_terminal::{Problem, output};
 use milena_types::NodeId;
-use milena_upkeep::moves::{Pace, all_partitions, reassignments, settled};
-use milena_upkeep::{brokers, cordon, drain};
 use serde_json::json;
 
 use super::api::{Api, CLAIM};

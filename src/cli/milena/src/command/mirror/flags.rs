@@ -4,9 +4,9 @@ use std::num::NonZeroU64;
 
 use clap::Args;
 use milena_client::{Client, HostPort};
-use milena_mirror::{Login, Options};
-use milena_mirror_client::source;
-use milena_mirroring::Kind;
+use milena_mirror_admin::Kind;
+use milena_mirror_requests::source;
+use milena_mirror_rules::{Login, Options};
 use milena_runtime::Runtime;
 use milena_terminal::Problem;
 use milena_terminal::input::client_file::ClientFile;

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use milena_client::Client;
-use milena_mirror::protocol::Command;
-use milena_mirror::{Options, Phase};
-use milena_mirror_client::{control, topics};
-use milena_mirroring::{Kind, Pair, Patterns, Terms};
+use milena_mirror_admin::{Kind, Pair, Patterns, Terms};
+use milena_mirror_requests::{control, topics};
+use milena_mirror_rules::protocol::Command;
+use milena_mirror_rules::{Options, Phase};
 use milena_runtime::Runtime;
 use milena_terminal::input::time::parse_duration;
 use milena_terminal::{Problem, output};
@@ -206,14 +206,14 @@ pub async fn run(runtime: &Runtime, command: Mirror) -> Result<(), Problem> {
             output::line(format_args!("paused mirror {name}"));
         }
         Action::Resume { accept_loss, .. } => {
-            for partition in milena_mirroring::resume(target, name, *accept_loss).await? {
+            for partition in milena_mirror_admin::resume(target, name, *accept_loss).await? {
                 output::line(format_args!("accepted the loss in {partition}"));
             }
             output::line(format_args!("resumed mirror {name}"));
         }
         Action::Verify { source, format, .. } => {
             let source = &source_of(target, name, source).await?;
-            let result = milena_mirroring::verify(
+            let result = milena_mirror_admin::verify(
                 Pair {
                     name,
                     source,
@@ -290,7 +290,7 @@ async fn create(
     let has_node_login = source.node_login.is_some();
     let source = &reached.client;
 
-    let selected = milena_mirroring::create(
+    let selected = milena_mirror_admin::create(
         Pair {
             name,
             source,
@@ -305,11 +305,11 @@ async fn create(
     show::patterns(source, &control::describe(target, name).await?).await;
 
     if has_node_login {
-        milena_mirroring::check_login(target, name)
+        milena_mirror_admin::check_login(target, name)
             .await
             .map_err(|error| format!("{error}; the mirror keeps trying"))?;
     }
-    let created = milena_mirroring::until_created(target, name, &selected, &say).await;
+    let created = milena_mirror_admin::until_created(target, name, &selected, &say).await;
     created.map_err(|error| format!("{error}; the mirror keeps trying"))?;
     for topic in selected {
         output::line(format_args!("copying {topic}"));
@@ -343,7 +343,7 @@ async fn alter(
     control::send(target, name, Command::Configure(options.clone())).await?;
     output::line(format_args!("altered mirror {name}"));
     if source.node_login.is_some() {
-        milena_mirroring::check_login(target, name)
+        milena_mirror_admin::check_login(target, name)
             .await
             .map_err(|error| format!("{error}; the mirror keeps trying"))?;
     }
@@ -372,7 +372,7 @@ async fn alter(
 
 async fn promote(pair: Pair<'_>, terms: Terms<'_>, flags: &CutOver) -> Result<(), Problem> {
     if flags.dry_run {
-        let audit = milena_mirroring::audit_promotion(pair, terms, &say).await?;
+        let audit = milena_mirror_admin::audit_promotion(pair, terms, &say).await?;
         show::audit(&audit, flags.format.json);
 
         let name = pair.name;
@@ -383,7 +383,7 @@ async fn promote(pair: Pair<'_>, terms: Terms<'_>, flags: &CutOver) -> Result<()
         return Ok(());
     }
 
-    let outcome = milena_mirroring::promote(pair, terms, &say).await?;
+    let outcome = milena_mirror_admin::promote(pair, terms, &say).await?;
     show::outcome(pair.name, &outcome, flags.format.json)?;
 
     // This can only be a command that comes after the cut-over, such as that of a failover.
@@ -409,13 +409,13 @@ async fn failover(
     }
     if flags.dry_run {
         show::audit(
-            &milena_mirroring::audit_failover(target, &report, topics, &say).await?,
+            &milena_mirror_admin::audit_failover(target, &report, topics, &say).await?,
             flags.format.json,
         );
         return Ok(());
     }
 
-    let outcome = milena_mirroring::failover_wave(target, name, topics, &say).await?;
+    let outcome = milena_mirror_admin::failover_wave(target, name, topics, &say).await?;
     show::outcome(name, &outcome, flags.format.json)?;
     say("groups may read their last records again");
     Ok(())
@@ -434,7 +434,7 @@ async fn reverse(
         target,
     };
     if dry_run.is_on {
-        let plan = milena_mirroring::plan_reversal(pair, &say).await?;
+        let plan = milena_mirror_admin::plan_reversal(pair, &say).await?;
         show::reversal(&plan, dry_run);
         if plan
             .audit
@@ -450,7 +450,7 @@ async fn reverse(
         return Ok(());
     }
 
-    let reversal = milena_mirroring::reverse(pair, reached.servers, reached.login, &say).await?;
+    let reversal = milena_mirror_admin::reverse(pair, reached.servers, reached.login, &say).await?;
     show::reversal(&reversal, dry_run);
     output::line(format_args!(
         "reversed mirror {name}: this cluster is the copy"
@@ -466,12 +466,12 @@ async fn delete(
 ) -> Result<(), Problem> {
     let report = control::describe(target, name).await?;
     let copies = if with_topics {
-        milena_mirroring::deletable_copies(name, &report)?
+        milena_mirror_admin::deletable_copies(name, &report)?
     } else {
         Vec::new()
     };
     if !dry_run.is_on {
-        milena_mirroring::delete(target, name, with_topics).await?;
+        milena_mirror_admin::delete(target, name, with_topics).await?;
     }
 
     for topic in copies {

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use milena_client::Client;
-use milena_mirror::{MirrorReport, PartitionReport, Phase};
-use milena_mirroring::{Audit, Covered, Outcome, Reversal};
+use milena_mirror_admin::{Audit, Covered, Outcome, Reversal};
+use milena_mirror_rules::{MirrorReport, PartitionReport, Phase};
 use milena_terminal::{Problem, output};
 use serde_json::{Value, json};
 
@@ -180,7 +180,7 @@ pub fn audit(audit: &Audit, is_json: bool) {
 
 /// Prints what the patterns of a mirror match at its source.
 pub async fn patterns(source: &Client, report: &MirrorReport) {
-    match milena_mirroring::patterns(source, report).await {
+    match milena_mirror_admin::patterns(source, report).await {
         Ok(found) => {
             for sentence in &found.matches {
                 output::progress(output::printable(sentence));

@@ -1,11 +1,11 @@
 //! `milena topic add-partitions`.
 
 use clap::{Args, value_parser};
+use milena_broker_admin::request::{ask_any, check};
 use milena_client::Client;
 use milena_runtime::Runtime;
 use milena_terminal::{Problem, output};
 use milena_types::TopicName;
-use milena_upkeep::request::{ask_any, check};
 use milena_wire::Str;
 use milena_wire::messages::create_partitions_request::{
     CreatePartitionsRequest, CreatePartitionsTopic,

@@ -358,7 +358,7 @@ fn check(
         ));
     }
 
-    if name == milena_mirror::protocol::FEATURE
+    if name == milena_mirror_rules::protocol::FEATURE
         && level < current
         && (upgrade_type != UNSAFE_DOWNGRADE
             || image.configured(ConfigResource::MIRROR).next().is_some())

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use milena_mirror::backup::ScramLogin;
+use milena_mirror_rules::backup::ScramLogin;
 use milena_security::sasl::{Credentials, ScramCredential, ScramMechanism};
 use milena_types::ErrorCode;
 use milena_wire::Str;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_config::RESTORE_FROM;
-use milena_mirror::protocol::ORIGIN_KEY;
+use milena_mirror_rules::protocol::ORIGIN_KEY;
 use milena_probe::{always, sometimes};
 use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::internal_topics::CLUSTER_METADATA;

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use milena_metadata::Topic;
-use milena_mirror::Phase;
-use milena_mirror::protocol::COPIER_CLIENT_ID;
+use milena_mirror_rules::Phase;
+use milena_mirror_rules::protocol::COPIER_CLIENT_ID;
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::Access;
 use milena_types::ErrorCode;

@@ -1,7 +1,7 @@
 //! Tells clients about mirrors and their copies.
 
 use milena_metadata::ConfigResource;
-use milena_mirror::protocol::ORIGIN_KEY;
+use milena_mirror_rules::protocol::ORIGIN_KEY;
 use milena_security::acl::{Access, Operation};
 use milena_wire::messages::describe_configs_request::{
     DescribeConfigsRequest, DescribeConfigsResource,

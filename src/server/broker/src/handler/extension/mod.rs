@@ -11,8 +11,8 @@ mod restore;
 use std::sync::Arc;
 
 use milena_history::Question;
-use milena_mirror::BrokerReport;
-use milena_mirror::backup::BackupRequest;
+use milena_mirror_rules::BrokerReport;
+use milena_mirror_rules::backup::BackupRequest;
 use milena_rpc::{Call, Reply, Request};
 use milena_security::acl::Access;
 use milena_wire::messages::describe_configs_request::DescribeConfigsRequest;

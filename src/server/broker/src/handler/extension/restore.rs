@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
 use milena_batch::Batch;
-use milena_mirror::backup::Placement;
-use milena_mirror::{Gate, Phase};
+use milena_mirror_rules::backup::Placement;
+use milena_mirror_rules::{Gate, Phase};
 use milena_replica::{AckWait, Acks};
 use milena_security::acl::{Access, Operation};
 use milena_types::{ErrorCode, Instant, LogEndOffset, PartitionIndex, TopicId};

@@ -3,9 +3,9 @@
 mod report;
 
 use clap::Args;
+use milena_broker_admin::balance;
 use milena_host::Host;
 use milena_terminal::Problem;
-use milena_upkeep::balance;
 
 use self::report::Report;
 use crate::command::Bootstrap;

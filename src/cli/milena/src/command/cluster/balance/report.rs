@@ -1,10 +1,10 @@
 //! What `milena cluster balance` prints, as text or as JSON.
 
-use milena_maintenance::{BalancePlan, Broker, Load, PlannedMove};
+use milena_broker_admin::balance::{Progress, Proposal, Watcher};
+use milena_broker_admin::brokers::Brokers;
+use milena_placement_rules::{BalancePlan, Broker, Load, PlannedMove};
 use milena_terminal::output;
 use milena_types::NodeId;
-use milena_upkeep::balance::{Progress, Proposal, Watcher};
-use milena_upkeep::brokers::Brokers;
 use serde_json::{Value, json};
 
 use crate::command::cluster::sizes::size;

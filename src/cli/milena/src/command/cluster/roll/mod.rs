@@ -5,12 +5,12 @@ mod restart_command;
 use std::time::Duration;
 
 use clap::Args;
+use milena_broker_admin::roll::{self, Node, Restarter};
 use milena_host::Host;
-use milena_maintenance::{StopVerdict, summarize};
+use milena_placement_rules::{StopVerdict, summarize};
 use milena_runtime::{BoxFuture, Runtime};
 use milena_terminal::input::time::parse_duration;
 use milena_terminal::{Problem, output};
-use milena_upkeep::roll::{self, Node, Restarter};
 use serde_json::json;
 
 use self::restart_command::RestartCommand;

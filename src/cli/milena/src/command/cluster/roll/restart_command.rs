@@ -9,8 +9,8 @@
 use std::io;
 use std::process::{Child, Command};
 
+use milena_broker_admin::roll::Node;
 use milena_terminal::Problem;
-use milena_upkeep::roll::Node;
 
 /// A restart command that was started. It is never killed, because that could leave the node down.
 pub struct RestartCommand(Child);

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
-use milena_mirror::backup::{BackupRequest, Ends, from_result};
-use milena_mirror::hold::HOLD_MAX;
+use milena_mirror_rules::backup::{BackupRequest, Ends, from_result};
+use milena_mirror_rules::hold::HOLD_MAX;
 use milena_transaction::{Reply, Request};
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::messages::list_transactions_request::ListTransactionsRequest;

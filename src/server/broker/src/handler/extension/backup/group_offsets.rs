@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use milena_log::LogView;
-use milena_mirror::backup::{Bookmark, OffsetChange};
-use milena_mirror::hold::OffsetReplay;
+use milena_mirror_rules::backup::{Bookmark, OffsetChange};
+use milena_mirror_rules::hold::OffsetReplay;
 use milena_types::internal_topics::CONSUMER_OFFSETS;
 use milena_types::{ErrorCode, LeaderEpoch, Offset};
 

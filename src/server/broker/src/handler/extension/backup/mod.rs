@@ -3,7 +3,7 @@
 mod cut;
 mod group_offsets;
 
-use milena_mirror::backup::{BackupRequest, ScramLogin, to_result};
+use milena_mirror_rules::backup::{BackupRequest, ScramLogin, to_result};
 use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::ErrorCode;
 use milena_types::internal_topics::CONSUMER_OFFSETS;
