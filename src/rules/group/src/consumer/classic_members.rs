@@ -29,7 +29,7 @@ const OWN_SESSION: Duration = Duration::ZERO;
 
 impl Consumer {
     /// Whether all classic members support a protocol. One must be left for a downgrade.
-    fn is_common(&self, protocol: &Str) -> bool {
+    pub(super) fn is_common(&self, protocol: &Str) -> bool {
         self.hard
             .index
             .protocols

@@ -140,7 +140,9 @@ impl Consumer {
 
     /// Whether the group must become a classic one at the end of this decision.
     pub(crate) fn must_downgrade(&self, decision: &Decision<'_>) -> bool {
+        let mut protocols = self.hard.index.protocols.keys();
         self.has_only_classic_members()
+            && protocols.any(|name| self.is_common(name))
             && self.hard.members.len() <= decision.settings.max_size
             && decision.config().consumer.allows_downgrade
     }
@@ -169,6 +171,7 @@ impl Consumer {
 fn classic_member(cluster: &dyn Cluster, member: &Member) -> classic::Member {
     let metadata = &member.metadata;
     let classic = metadata.classic_member_metadata.as_ref();
+    let session_timeout = classic.expect("all members are classic").session_timeout_ms;
     let protocols = member.protocols().iter().map(|protocol| classic::Protocol {
         name: protocol.name.clone(),
         metadata: protocol.metadata.clone(),
@@ -178,8 +181,12 @@ fn classic_member(cluster: &dyn Cluster, member: &Member) -> classic::Member {
         instance_id: metadata.instance_id.clone(),
         client_id: metadata.client_id.clone(),
         client_host: metadata.client_host.clone(),
-        rebalance_timeout: metadata.rebalance_timeout_ms,
-        session_timeout: classic.expect("all members are classic").session_timeout_ms,
+        // In the record of a classic group, -1 stands for the session timeout.
+        rebalance_timeout: match metadata.rebalance_timeout_ms {
+            -1 => session_timeout,
+            timeout => timeout,
+        },
+        session_timeout,
         protocols: protocols.collect(),
         assignment: embedded::assignment(cluster, member, member.target.iter()),
         join: None,
