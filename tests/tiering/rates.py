@@ -83,14 +83,17 @@ def consume(address: str, topic: str, partition: int, end: int) -> int:
             if error or received != size:
                 raise SystemExit(f"FAILED: a fetch of {topic}-{partition} at {offset} has error {error}")
 
+            # The beginning of one more batch may follow the complete ones.
             position = records_at
-            while position < size:
+            while position + struct.calcsize(">qi11xi") <= size:
                 base, length, last_delta = struct.unpack_from(">qi11xi", response, position)
+                if position + 12 + length > size:
+                    break
                 if base != offset:
                     raise SystemExit(f"FAILED: {topic}-{partition} has offset {base} in the place of {offset}")
                 offset += last_delta + 1
                 position += 12 + length
-            total += size - records_at
+            total += position - records_at
     return total
 
 
