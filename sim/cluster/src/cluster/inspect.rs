@@ -347,6 +347,12 @@ impl Cluster {
                 continue;
             }
 
+            // A fault has taken its records, and the controller does not rely on them.
+            let has_other_disk = member.member(|state| state.new_disk_at.is_some());
+            if has_other_disk && decided.unconfirmed().contains(&member.node_id()) {
+                continue;
+            }
+
             let found = snapshot.by_name(topic, named.partition.get());
             if let Ok((partition, _)) = found {
                 standings.insert(member.node_id(), partition.standing());
