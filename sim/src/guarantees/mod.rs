@@ -68,8 +68,8 @@ guarantees! {
     "C6" quorum "Voters change one at a time, and are identified by directory id",
     "C7" quorum "A node that was cut off cannot depose a healthy leader",
     "C8" runs "A broker shows a prefix of the metadata log, so that created topics stay",
-    "C9" runs "A fenced broker leads no partition. A partition with an eligible replica has a \
-               leader",
+    "C9" runs "A fenced broker leads no partition. A partition with a confirmed eligible \
+               replica has a leader",
     "C10" runs "Each change of a partition raises its epoch by one, and an AlterPartition with an \
                 older epoch is refused",
     "C11" runs "The same records give the same metadata image on every node",
