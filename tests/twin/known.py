@@ -226,7 +226,7 @@ LISTED = [
     ),
     Known(
         "a KIP-848 group with only classic members",
-        r"Heartbeat.ErrorCode: kafka 0, milena 27|JoinGroup\[\w+\].(Waits: kafka True|Leader: .*milena '')",
+        r"Heartbeat.ErrorCode: kafka 0, milena 27|JoinGroup\[\w+\].(Waits: kafka False|Leader: .*milena '')",
         only_if=_follows_downgrade,
         parts=True,
     ),

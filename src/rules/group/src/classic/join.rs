@@ -172,7 +172,8 @@ impl Classic {
             // The member may have missed the answer to its first request.
             Phase::Completing { .. } => !is_unchanged,
             // A leader joins again to assign anew, for example because topics have more partitions.
-            Phase::Stable { .. } => is_leader || !is_unchanged,
+            // A former consumer group needs a rebalance to get one.
+            Phase::Stable { .. } => is_leader || self.leader.is_none() || !is_unchanged,
         };
         if !needs_rebalance {
             return decision.reply(token, Reply::JoinGroup(self.joined(member_id)));
