@@ -116,7 +116,7 @@ def test_a_shorter_retention_frees_a_full_disk(lab: Lab) -> None:
 
 
 def test_a_paused_controller_fences_nobody(lab: Lab) -> None:
-    cluster = Cluster(lab, 3, settings_of=only_node_1_votes)
+    cluster = Cluster(lab, 3, settings={"broker.session.timeout.ms": 3000}, settings_of=only_node_1_votes)
     cluster.milena("topic", "create", "t", "--partitions", "3")
     before = partitions(cluster, "t")
 
