@@ -4,7 +4,7 @@ import gzip
 import os
 import signal
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 import pytest
@@ -70,7 +70,7 @@ class Node:
     def ask(self, api: str, version: int, /, **fields: object) -> Message:
         return self.link.exchange(request(api, version, **fields))
 
-    def create(self, topic: str, settings: Settings = {}) -> None:
+    def create(self, topic: str, settings: Mapping[str, object] = {}) -> None:
         configs = [{"Name": name, "Value": str(value)} for name, value in settings.items()]
         new = {"Name": topic, "NumPartitions": 1, "ReplicationFactor": 1, "Configs": configs}
         assert not errors(self.ask("CreateTopics", 4, Topics=[new]))
