@@ -266,6 +266,12 @@ LISTED = [
         only_if=_is_holder_of_instance,
         parts=True,
     ),
+    Known(
+        "a transaction ends although a partition has a later epoch",
+        r"Failure: kafka '.* waited in vain: a transaction ends', milena None",
+        after=r"epoch=more[^;]*outside=true",
+        parts=True,
+    ),
     Known("a commit that arrives after the coordinator aborted", r"EndTxn.*ErrorCode: kafka 48, milena 90"),
     Known(
         "no answer names a deleted offset: the last stable offset is at least the",
@@ -347,8 +353,10 @@ LISTED = [
     ),
     Known(
         "a batch that is refused for its epoch",
-        r"^produce Produce.*ErrorCode: kafka 0, milena 45 at offset 0",
-        after=r"produce producer=old.*; produce (?!producer=(old|plain))[^;]*sequence=(gap|back|last)[^;]*$",
+        r"^produce Produce.*ErrorCode: kafka 0, milena 45",
+        # The first sequence is above 0 on purpose, or since the earlier batches went with their topic.
+        after=r"produce producer=old.*; produce (?!producer=(old|plain))[^;]*sequence=(gap|back|last)[^;]*$"
+        r"|recreate.*produce producer=old.*; produce(?! producer=(old|plain|other))[^;]*$",
         only_if=_follows_refused_epoch,
         parts=True,
     ),

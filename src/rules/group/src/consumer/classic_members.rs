@@ -74,11 +74,13 @@ impl Consumer {
         let (mut metadata, owned) = embedded::subscription(decision.cluster, &joining)
             .ok_or(ErrorCode::InconsistentGroupProtocol)?;
 
-        // A static member need not repeat its instance id.
-        if let Some(known) = self.hard.members.get(&member_id)
-            && instance_id.is_none()
-        {
-            metadata.instance_id.clone_from(&known.metadata.instance_id);
+        // What the request leaves out stays as the member or its static predecessor had it.
+        let known = self.hard.members.get(&member_id).map(Box::as_ref);
+        if let Some(known) = known.or_else(|| self.static_member(instance_id)) {
+            let before = known.metadata.clone();
+            metadata.instance_id = metadata.instance_id.or(before.instance_id);
+            metadata.rack_id = metadata.rack_id.or(before.rack_id);
+            metadata.server_assignor = before.server_assignor;
         }
 
         let is_changed = self
