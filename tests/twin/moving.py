@@ -123,6 +123,9 @@ def _needs_one_node(step: Step) -> bool:
     """Whether it places replicas, or leaves something that a coordinator has only in memory."""
     if step.chosen.get("news") in ("offsets", "shutdown") or step.chosen.get("note") == "n" * 9:
         return True
+    # The subscription of a replaced static member counts until the group is loaded.
+    if step.name == "join" and step.chosen.get("member") in ("s", "s2") and "wants" in step.chosen:
+        return True
     return bool(step.chosen.keys() & {"copies", "placed", "hesitates", "shutdown"})
 
 

@@ -28,7 +28,7 @@ public final class Settings {
 
     /** Includes the dynamic settings only for the tests that wait for them, since reading them is slow. */
     public static KafkaConfig current(Node node) {
-        if (!test.contains(".DynamicBrokerReconfigurationTest#")) {
+        if (!test.contains(".DynamicBrokerReconfigurationTest#") && !test.endsWith("#testUpdateBrokerConfigNotAffectedByInvalidConfig")) {
             return node.config;
         }
 
