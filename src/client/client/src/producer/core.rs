@@ -534,6 +534,11 @@ impl<T> Core<T> {
         self.partition_mut(&partition).accepted(&batch);
         self.release(&batch);
 
+        // A broker answers a duplicate with its largest timestamp, also if the records keep theirs.
+        let timestamps = batch.records.iter().map(|record| record.timestamp.0);
+        let is_own_time = batch.attempts > 1 && timestamps.max() == Some(append_time);
+        let append_time = if is_own_time { UNKNOWN } else { append_time };
+
         for (index, token) in batch.tokens.into_iter().enumerate() {
             let offset = if base < 0 {
                 UNKNOWN
