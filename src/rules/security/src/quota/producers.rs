@@ -96,6 +96,8 @@ pub struct ProducerBudget {
     paid_at: BTreeMap<Principal, Instant>,
     /// The earliest refused batch of each entry, and when it was refused last.
     refused: BTreeMap<(ProducerId, TopicIdPartition), (FirstBatch, Instant)>,
+    /// Until then, producers may repeat batches for which `refused` had no room.
+    incomplete_until: Instant,
 }
 
 impl ProducerBudget {
@@ -110,6 +112,7 @@ impl ProducerBudget {
             clients: Counts(BTreeMap::new()),
             paid_at: BTreeMap::new(),
             refused: BTreeMap::new(),
+            incomplete_until: now,
         }
     }
 
@@ -161,17 +164,27 @@ impl ProducerBudget {
         }
 
         let is_slowed = held >= self.entries_max && self.is_cause(&owner.principal);
-        if !is_slowed || self.take_turn(owner, now) {
+        let may_overtake = now < self.incomplete_until && batch.sequence != Sequence(0);
+        if !is_slowed || (!may_overtake && self.take_turn(owner, now)) {
             self.refused.remove(&batch.entry);
             return true;
         }
 
-        // Producer ids grow, so the first one is among the oldest.
-        if self.refused.len() == REFUSED_MAX {
-            self.refused.pop_first();
+        if self.refused.len() == REFUSED_MAX && !self.refused.contains_key(&batch.entry) {
+            self.forget_older_refusals();
         }
         self.refused.insert(batch.entry, (batch, now));
         false
+    }
+
+    /// Forgets the older half of the refused batches.
+    fn forget_older_refusals(&mut self) {
+        let mut times: Vec<Instant> = self.refused.values().map(|(_, at)| *at).collect();
+        times.sort_unstable();
+        let median = times[times.len() / 2];
+
+        self.refused.retain(|_, (_, at)| *at > median);
+        self.incomplete_until = median.after(RETRY_WITHIN);
     }
 
     /// Counts a new entry of `owner`.
@@ -402,6 +415,19 @@ mod tests {
 
         broker.now = broker.now.after(RETRY_WITHIN);
         assert!(broker.send(careless(), 5001, 1), "the first was given up");
+    }
+
+    #[test]
+    fn a_flood_of_refusals_lets_no_batch_overtake() {
+        let careless = || owner("ann", 1, "app");
+        let mut broker = Broker::flooded(|_| careless());
+        for producer in 5000..=5000 + REFUSED_MAX as i64 {
+            assert!(!broker.send(careless(), producer, 0));
+        }
+
+        broker.now = broker.now.after(PACE_MAX);
+        assert!(!broker.send(careless(), 5000, 1));
+        assert!(broker.send(careless(), 5000, 0));
     }
 
     #[test]
