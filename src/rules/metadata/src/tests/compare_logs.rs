@@ -1,6 +1,6 @@
 //! Replicas that return from a crash, or with an older copy of their volume.
 
-use milena_types::{LeaderEpoch, TopicIdPartition};
+use milena_types::{ErrorCode, LeaderEpoch, TopicIdPartition};
 
 use super::*;
 use crate::{LogEnd, LogEnds, REPORTS_LOG_ENDS};
@@ -120,4 +120,20 @@ fn an_operator_ends_the_wait_with_an_election_or_by_giving_up_the_others() {
     assert_eq!(world.partition("t", 0).leader, None);
     world.unregister(3);
     assert_eq!(world.partition("t", 0).leader, Some(NodeId(2)));
+}
+
+#[test]
+fn a_move_is_not_cancelled_in_favour_of_an_unconfirmed_replica() {
+    let mut world = World::new();
+    for broker in 1..=3 {
+        world.start_reporting(broker, -1);
+    }
+    world.create(vec![assigned("t", &[(0, &[1])])]);
+    assert_eq!(world.reassign("t", 0, Some(&[2, 3]), true).0, 0);
+    assert_eq!(world.set_isr("t", &[1, 2]), 0);
+
+    world.pass(2 * SESSION);
+    world.start_reporting(1, -1);
+    let (code, _) = world.reassign("t", 0, None, true);
+    assert_eq!(code, ErrorCode::InvalidReplicaAssignment.code());
 }

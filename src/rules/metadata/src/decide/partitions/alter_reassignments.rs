@@ -190,9 +190,10 @@ fn cancel(
     };
     let allows_unclean = image.unclean_leader_election(topic.name.as_str(), settings);
     let replica_ids = before.replica_ids();
+    let unconfirmed = partition.unconfirmed();
     let has_all_records = replica_ids
         .iter()
-        .any(|replica| partition.elr.contains(replica));
+        .any(|replica| partition.elr.contains(replica) && !unconfirmed.contains(replica));
     let can_elect_uncleanly = allows_unclean && replica_ids.iter().any(may_lead);
     if isr.is_empty() && !has_all_records && !can_elect_uncleanly {
         let message = format!(
