@@ -141,7 +141,9 @@ impl Partition {
                     .end_offset_for_epoch(leader.epoch)
                     .map(|(epoch, end)| EpochEnd { epoch, end });
                 let to = truncation_point(leader, own, log.log_end_offset());
-                self.truncate(&mut writer, to, response.log_start).await
+                let may_be_last_copy = !self.is_explained_by_compaction(log, leader, &response);
+                self.truncate(&mut writer, to, response.log_start, may_be_last_copy)
+                    .await
             }
             Verdict::Append if self.is_in_doubt(log, response.log_start) => {
                 if !self.discard_records(log).await {
@@ -177,7 +179,7 @@ impl Partition {
 
         match reset(leader_start, leader_end, log.log_end_offset()) {
             Reset::Keep => NextStep::BackOff,
-            Reset::Truncate(to) => self.truncate(&mut writer, to, leader_start).await,
+            Reset::Truncate(to) => self.truncate(&mut writer, to, leader_start, true).await,
             Reset::RestartAt(at) => {
                 sometimes!("a follower restarted its log at its leader's start");
                 self.until_synced().await;
@@ -277,12 +279,31 @@ impl Partition {
             .await;
     }
 
-    /// Truncates the log to `to`. The leader's log starts at `leader_start`.
+    /// Whether the leader seems to have all committed offsets of `log`, and only lacks an epoch
+    /// whose records compaction has removed. If it has no earlier epoch, it names its log start.
+    fn is_explained_by_compaction(
+        &self,
+        log: &Log,
+        diverging: EpochEnd,
+        response: &LeaderAnswer,
+    ) -> bool {
+        let leader_reach = if diverging.end == response.log_start {
+            response.high_watermark
+        } else {
+            diverging.end
+        };
+        let high_watermark = self.state.with_now(|state| state.replica.high_watermark());
+        log.config().compacted && leader_reach >= high_watermark.offset()
+    }
+
+    /// Truncates the log to `to`. The leader's log starts at `leader_start`. Committed records are
+    /// set aside if this log `may_be_last_copy` of them.
     async fn truncate(
         self: &Arc<Partition>,
         writer: &mut Option<Log>,
         to: Offset,
         leader_start: Offset,
+        may_be_last_copy: bool,
     ) -> NextStep {
         let Some(log) = writer.as_mut() else {
             return NextStep::BackOff;
@@ -298,7 +319,7 @@ impl Partition {
         // uncleanly or its disk has gone back in time. Then this log may have the last copy.
         let high_watermark = self.state.with_now(|state| state.replica.high_watermark());
         let committed = to.max(leader_start).max(log.local_start())..high_watermark.offset();
-        let removal = if committed.is_empty() {
+        let removal = if committed.is_empty() || !may_be_last_copy {
             Removal::Delete
         } else {
             Removal::SetAside
