@@ -19,7 +19,7 @@ pub const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
 pub const SYNCS_BEFORE_ACK: &str = "milena.syncs.first";
 
 /// A feature with which a broker declares that its heartbeats carry [`LogEnds`](crate::LogEnds).
-/// Without it, a controller would wait for them in vain.
+/// Without it, a controller would wait for them in vain. A controller declares that it reads them.
 pub const REPORTS_LOG_ENDS: &str = "milena.reports.log.ends";
 
 /// The first level of [`METADATA_VERSION`] that can store eligible leader replicas.

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_metadata::{Reply, Request, registered_features};
+use milena_metadata::{REPORTS_LOG_ENDS, Reply, Request, registered_features};
 use milena_metalog::MetaLog;
 use milena_runtime::{Lane, Runtime};
 use milena_types::{ErrorCode, NodeId, Uuid};
@@ -108,19 +108,22 @@ fn request(registration: &Registration) -> ControllerRegistrationRequest {
         });
     }
 
-    let features = registered_features().map(|(name, levels)| Feature {
-        name: Str::from(*name),
-        min_supported_version: *levels.start(),
-        max_supported_version: *levels.end(),
-        ..Default::default()
-    });
+    let features = registered_features()
+        .chain(&[(REPORTS_LOG_ENDS, 0..=1)])
+        .map(|(name, levels)| Feature {
+            name: Str::from(*name),
+            min_supported_version: *levels.start(),
+            max_supported_version: *levels.end(),
+            ..Default::default()
+        })
+        .collect();
 
     ControllerRegistrationRequest {
         controller_id: registration.node_id.get(),
         incarnation_id: registration.incarnation,
         zk_migration_ready: false,
         listeners,
-        features: features.collect(),
+        features,
         ..Default::default()
     }
 }

@@ -137,3 +137,11 @@ fn a_move_is_not_cancelled_in_favour_of_an_unconfirmed_replica() {
     let (code, _) = world.reassign("t", 0, None, true);
     assert_eq!(code, ErrorCode::InvalidReplicaAssignment.code());
 }
+
+#[test]
+fn no_replica_waits_for_a_comparison_that_a_controller_cannot_make() {
+    let mut world = World::after_a_crash();
+    world.controller_starts(101);
+    world.start_reporting(2, -1);
+    assert_eq!(world.partition("t", 0).leader, Some(NodeId(2)));
+}

@@ -9,7 +9,7 @@ use super::*;
 
 impl World {
     /// Registers a controller with the features of this version.
-    fn controller_starts(&mut self, controller_id: i32) {
+    pub(super) fn controller_starts(&mut self, controller_id: i32) {
         assert_eq!(self.register_controller(controller_id), 0);
     }
 

@@ -149,13 +149,19 @@ fn end_previous_incarnation(
     };
     sometimes!("a broker registered after a crash", records != Records::All);
 
+    // Any controller may become the active one, and an older one ignores the reports.
+    let are_reports_read = image
+        .controllers()
+        .all(|controller| controller.features.contains_key(REPORTS_LOG_ENDS));
+    let sends_reports = request
+        .features
+        .iter()
+        .any(|feature| feature.name == REPORTS_LOG_ENDS);
+
     let retained = Retained {
         directories: &retained_directories(existing, request),
         records,
-        reports_log_ends: request
-            .features
-            .iter()
-            .any(|feature| feature.name == REPORTS_LOG_ENDS),
+        reports_log_ends: sends_reports && are_reports_read,
     };
     partition_changes(image, settings, Event::Restarted(broker, retained))
 }
