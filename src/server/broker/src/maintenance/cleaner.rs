@@ -24,11 +24,6 @@ use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::registration::Registration;
 
-/// How long markers and tombstones wait for a replica that is out of sync: a week. A replica that
-/// misses a tombstone keeps the deleted value. One that misses a marker keeps its transaction open,
-/// or gives it the result of the producer's next one. But the replica may never come back.
-const ABSENCE_MAX_MS: i64 = 7 * 24 * 60 * 60 * 1000;
-
 /// A partition that may be cleaned, and its measurements.
 struct Candidate {
     partition: Arc<Partition>,
@@ -412,8 +407,9 @@ impl Partition {
         })
     }
 
-    /// Begins to clean `candidate`. Unless `is_in_sync`, markers and tombstones stay for
-    /// [`ABSENCE_MAX_MS`] longer.
+    /// Begins to clean `candidate`. Markers and tombstones are removed only if `is_in_sync`: a
+    /// replica that has the records of a transaction and never gets its marker would keep it open
+    /// for ever, or give it the result of the producer's next one.
     async fn begin_cleaning(
         &self,
         candidate: &Candidate,
@@ -430,7 +426,10 @@ impl Partition {
         let mut now = self.runtime.clock.wall();
         let mut rules = candidate.rules;
         if !is_in_sync {
-            (now, rules.delete_retention_ms) = delay_removals(now, rules.delete_retention_ms);
+            // The cleaning runs as if it were time 0, when no delete horizon has passed. The
+            // retention grows by as much, so that new horizons are the same as with the real time.
+            rules.delete_retention_ms = rules.delete_retention_ms.saturating_add(now.get());
+            now = Timestamp(0);
         }
 
         // the markers of transactions to be cleaned may lie after an open transaction
@@ -493,27 +492,5 @@ fn rules(settings: &TopicConfig) -> CleanRules {
         min_lag_ms: settings.min_compaction_lag_ms,
         max_lag_ms: settings.max_compaction_lag_ms,
         delete_retention_ms: settings.delete_retention_ms,
-    }
-}
-
-/// The time and the retention with which a cleaning removes markers and tombstones
-/// [`ABSENCE_MAX_MS`] later. New delete horizons are their sum, and so do not change.
-fn delay_removals(now: Timestamp, delete_retention_ms: i64) -> (Timestamp, i64) {
-    let delay_ms = ABSENCE_MAX_MS.min(now.get());
-    (
-        Timestamp(now.get() - delay_ms),
-        delete_retention_ms.saturating_add(delay_ms),
-    )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn tombstones_wait_a_week_for_a_missing_replica() {
-        const DAY_MS: i64 = 86_400_000;
-        let delayed = delay_removals(Timestamp(100 * DAY_MS), DAY_MS);
-        assert_eq!(delayed, (Timestamp(93 * DAY_MS), 8 * DAY_MS));
     }
 }
