@@ -145,3 +145,17 @@ fn no_replica_waits_for_a_comparison_that_a_controller_cannot_make() {
     world.start_reporting(2, -1);
     assert_eq!(world.partition("t", 0).leader, Some(NodeId(2)));
 }
+
+#[test]
+fn two_followers_wait_a_session_for_a_last_leader_that_is_starting() {
+    let mut world = World::after_a_crash();
+    for broker in 1..=3 {
+        world.start_reporting(broker, -1);
+    }
+
+    world.pass(SESSION / 2);
+    assert_eq!(world.report_end(2, (0, 100)), None);
+    assert_eq!(world.report_end(3, (0, 100)), None);
+    world.pass(SESSION / 2);
+    assert_eq!(world.report_end(2, (0, 100)), Some(2));
+}

@@ -77,6 +77,16 @@ impl LogComparison {
             }
         }
 
+        // Only the last leader may have the newest records of `acks=1`, so it gets time to start.
+        if let Some(last) = partition.last_leader()
+            && now < self.starts_end_at
+            && partition.unconfirmed().contains(&last)
+            && !is_damaged(image, partition, last)
+            && logs.iter().all(|(replica, _)| *replica != last)
+        {
+            return None;
+        }
+
         let confirmed = match logs[..] {
             [] => return None,
             [(only, _)] if self.must_wait(image, partition, only, now) => return None,
