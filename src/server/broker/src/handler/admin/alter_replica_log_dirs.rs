@@ -5,11 +5,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use milena_log::names::{FUTURE_DIR_SUFFIX, last_name_of};
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::{Access, Operation};
 use milena_types::{
-    DirectoryId, ErrorCode, PartitionIndex, TopicIdPartition, TopicName, TopicPartition, Uuid,
+    DirectoryId, ErrorCode, PartitionIndex, TopicIdPartition, TopicName, TopicPartition,
 };
 use milena_wire::Str;
 use milena_wire::messages::alter_replica_log_dirs_request::AlterReplicaLogDirsRequest;
@@ -113,12 +112,6 @@ async fn start_move(
 ) -> Result<(), ErrorCode> {
     let partition = PartitionIndex(index);
     let found = own_replica(snapshot, topic, partition);
-
-    // The name of a copy must hold the whole name of its log.
-    let dir = format!("{topic}-{index}");
-    if !last_name_of(&dir, Uuid::ZERO, FUTURE_DIR_SUFFIX).starts_with(&dir) {
-        return Err(ErrorCode::InvalidTopicException);
-    }
 
     // Tools cancel a move by naming the replica's present directory, which may be cordoned.
     let hosted = found.ok().and_then(|id| snapshot.hosted.get(&id));
