@@ -36,6 +36,9 @@ const RETRY_MAX: Duration = Duration::from_millis(500);
 const HEARTBEAT_INTERVAL_MIN: Duration = Duration::from_millis(50);
 /// The time between two heartbeats of a fenced broker.
 const FENCED_INTERVAL: Duration = Duration::from_millis(5);
+/// When a heartbeat without an answer is repeated, unless the interval is longer. The controller
+/// may have a shorter session than this broker's setting: 3 s in earlier releases.
+const HEARTBEAT_PATIENCE: Duration = Duration::from_millis(750);
 
 /// The state that a broker asks the controller for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -208,7 +211,9 @@ impl Lifecycle {
     /// further heartbeats keep the session alive. It may also mean a slow controller, which would
     /// answer none of those in time, so the first one is not given up.
     async fn heartbeat(&self, wanted: WantedState) -> Option<BrokerHeartbeatResponse> {
-        let patience = (self.config.server.broker_session_timeout / 4).max(FENCED_INTERVAL);
+        let server = &self.config.server;
+        let usual = HEARTBEAT_PATIENCE.max(server.broker_heartbeat_interval);
+        let patience = (server.broker_session_timeout / 4).clamp(FENCED_INTERVAL, usual);
         let further = async {
             self.runtime.sleep(patience).await;
             loop {
