@@ -2,7 +2,7 @@
 //! what most brokers suffer from is nobody's sickness: moving replicas would not help.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_types::Instant;
@@ -122,8 +122,7 @@ fn usual_probe_ms(reports: &Reports, except: i32, is_hung: bool, now: Instant) -
 
 /// A few brokers without which no link between a follower and its leader is broken.
 fn cut_off(reports: &Reports, now: Instant) -> Vec<i32> {
-    let mut broken = BTreeSet::new();
-    let mut broken_for = Duration::ZERO;
+    let mut broken = BTreeMap::new();
     for (&follower, report) in reports {
         for &leader in &report.symptoms.unreachable {
             if now.since(report.links_changed) < LINKS_SETTLE {
@@ -133,30 +132,36 @@ fn cut_off(reports: &Reports, now: Instant) -> Vec<i32> {
             if let Some(other_end) = reports.get(&leader)
                 && let Some(since) = other_end.unreached_since
             {
-                broken.insert((follower, leader));
-                broken_for = broken_for.max(report.received.min(other_end.received).since(since));
+                let broken_for = report.received.min(other_end.received).since(since);
+                broken.insert((follower, leader), broken_for);
             }
         }
-    }
-    if broken_for < BOTH_ENDS_ALIVE {
-        return Vec::new();
     }
 
     // The broker with the most broken links goes first. Of equal ones, the one that is not reached.
     let mut blamed = Vec::new();
     while !broken.is_empty() {
         let suspicion = |broker: &i32| {
-            let outgoing = broken.iter().filter(|(from, _)| from == broker).count();
-            let incoming = broken.iter().filter(|(_, to)| to == broker).count();
+            let outgoing = broken.keys().filter(|(from, _)| from == broker).count();
+            let incoming = broken.keys().filter(|(_, to)| to == broker).count();
             (outgoing + incoming, Reverse(outgoing))
         };
         let worst = reports.keys().copied().max_by_key(suspicion);
         let worst = worst.expect("both ends of a link have reported");
 
-        broken.retain(|&(from, to)| from != worst && to != worst);
-        if !reports[&worst].symptoms.acknowledges_alone || broken_for >= LONE_LEADER_PATIENCE {
+        let patience = if reports[&worst].symptoms.acknowledges_alone {
+            LONE_LEADER_PATIENCE
+        } else {
+            BOTH_ENDS_ALIVE
+        };
+        let is_own = |&(from, to): &(i32, i32)| from == worst || to == worst;
+        if broken
+            .iter()
+            .any(|(link, broken_for)| is_own(link) && *broken_for >= patience)
+        {
             blamed.push(worst);
         }
+        broken.retain(|link, _| !is_own(link));
     }
     blamed
 }
