@@ -293,6 +293,9 @@ impl ReplicaMover {
                 Log::open_with(disk, points, &name, config, self.runtime.clock.wall()).await
             && log.topic_id() == partition.id.topic_id
             && !log.view().is_damaged()
+            && check_space(partition, destination, log.view().bytes())
+                .await
+                .is_ok()
             && copied::mark(disk, &name).await.is_ok()
         {
             return Some(LogCopy {
@@ -384,7 +387,7 @@ impl ReplicaMover {
         let mut copy = match self.resume_copy(&partition, to, config).await {
             Some(resumed) => resumed,
             None => {
-                check_space(&partition, &destination).await?;
+                check_space(&partition, &destination, 0).await?;
                 let created =
                     LogCopy::create(&self.removal, &partition, &from, destination, config).await;
                 created.map_err(|error| error.to_string())?
@@ -594,7 +597,11 @@ impl ReplicaMover {
 }
 
 /// Fails if the destination does not have more free space than the log needs.
-async fn check_space(partition: &Partition, destination: &LogDirectory) -> Result<(), String> {
+async fn check_space(
+    partition: &Partition,
+    destination: &LogDirectory,
+    copied_bytes: u64,
+) -> Result<(), String> {
     let size = partition.state.with(|state| state.view().bytes()).await;
     let free = destination
         .disk()
@@ -603,7 +610,7 @@ async fn check_space(partition: &Partition, destination: &LogDirectory) -> Resul
         .map_err(|error| error.to_string())?
         .free;
 
-    if free <= size || destination.points().reserve().is_released() {
+    if free <= size.saturating_sub(copied_bytes) || destination.points().reserve().is_released() {
         let path = destination.disk().path();
         return Err(format!("`{path}` has no room for its {size} bytes"));
     }
