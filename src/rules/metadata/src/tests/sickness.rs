@@ -273,3 +273,17 @@ fn a_slow_replica_is_better_than_no_second_one() {
     assert_eq!(world.set_isr("pair", &[1]), 0);
     assert_eq!(world.set_isr("pair", &[1, 3]), 0);
 }
+
+#[test]
+fn a_slow_leader_of_two_replicas_hands_over_and_stays_in_sync() {
+    let mut world = World::of_three();
+    let topic = assigned("pair", &[(0, &[1, 3])]);
+    world.create(vec![with_config(
+        topic,
+        &[("min.insync.replicas", Some("1"))],
+    )]);
+
+    world.live(3, [SLOW, Well, Well]);
+    assert_eq!(world.partition("pair", 0).leader, Some(NodeId(3)));
+    assert_eq!(world.partition("pair", 0).isr, [NodeId(1), NodeId(3)]);
+}

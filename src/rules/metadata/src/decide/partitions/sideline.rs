@@ -95,10 +95,8 @@ fn without_sidelined(
     let name = topic.name.as_str();
     let can_serve = |replica| is_alive(replica) && online_directory(image, partition, replica);
     let serving = isr.iter().filter(|replica| can_serve(**replica)).count();
-    if serving
-        < sidelines
-            .replicas_needed(image, name)
-            .max(worst.others_needed())
+    let is_second_copy = serving < worst.others_needed();
+    if serving < sidelines.replicas_needed(image, name) || (is_second_copy && isr.contains(&leader))
     {
         sometimes!("a sick replica stayed in an ISR that needs it");
         return None;
@@ -106,14 +104,21 @@ fn without_sidelined(
 
     sometimes!("a sick follower left its ISR", isr.contains(&leader));
     sometimes!("a sick leader handed over", !isr.contains(&leader));
+
+    // A slow leader that has the second copy stays in the ISR, and only hands over.
+    let can_lead = |replica: NodeId| can_serve(replica) && fitness_of(&replica) > worst;
     let change = Change {
         topic: topic.id,
         index,
         partition,
         assignment: Assignment::of(partition),
-        isr,
+        isr: if is_second_copy {
+            partition.isr.clone()
+        } else {
+            isr
+        },
         unclean_shutdown: None,
-        acceptable: &can_serve,
+        acceptable: &can_lead,
         min_insync_replicas: image.min_insync_replicas(name),
         remember_eligible: image.feature(ELIGIBLE_LEADER_REPLICAS) > 0,
         election: Election::Online,
