@@ -256,6 +256,21 @@ fn an_index_entry_of_kafka_contradicts_no_batch() {
 }
 
 #[test]
+fn an_index_entry_may_have_the_first_offset_of_its_batch() {
+    let disk = closed(&[&[0, 20, 29], &[30]]);
+    let stored = [batches(&[0]), raw(20, 5, 20, 2).to_vec(), batches(&[29])];
+    let second = stored[0].len() as u32;
+    let third = second + stored[1].len() as u32;
+    let entries = [20, second, 29, third].map(u32::to_be_bytes).concat();
+    disk.plant(FIRST, &stored.concat());
+    disk.plant(&FIRST.replace(".log", ".index"), &entries);
+
+    let (log, _) = open(&disk, COMPACTED).unwrap();
+    let slice = block_on(log.view().read(Offset(0), 1 << 20, Offset(30), true)).unwrap();
+    assert_eq!(block_on(slice.bytes()).unwrap(), stored.concat());
+}
+
+#[test]
 fn a_possibly_lost_segment_is_not_a_hole() {
     // the log is synced only up to 25, so there may have been a segment between 10 and 30
     let (log, report) = open(&cleaned(20), COMPACTED).unwrap();

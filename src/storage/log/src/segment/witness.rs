@@ -98,7 +98,9 @@ impl Witness {
         let limit = following
             .filter(|next| *next > lowest)
             .unwrap_or(self.segment.end);
-        if let Some(last) = indexed {
+
+        // Kafka 0.11 to 1.1 index the first offset of a batch.
+        if let Some(last) = indexed.filter(|offset| *offset != header.base_offset) {
             let base = last.plus(-i64::from(header.last_offset_delta));
             if lowest <= base && last < limit {
                 return Ok(Some(Objection::BelongsAt(base)));
