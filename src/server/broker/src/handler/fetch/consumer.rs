@@ -13,7 +13,7 @@ use milena_types::{ErrorCode, Isolation, NodeId, Offset};
 use milena_wire::messages::fetch_response::{AbortedTransaction, PartitionData};
 use milena_wire::{Records, Str};
 
-use super::hidden::{Hidden, Visible};
+use super::hidden::{EMPTY_BATCHES_SENT_SINCE, Hidden, Visible};
 use super::remote::{RemoteFetch, RemoteRecords};
 use super::results::{FetchResults, PartitionRead, ReadLimit, blank, diverging_epoch};
 use crate::fetch::session_partitions::PartitionFetch;
@@ -117,7 +117,7 @@ impl Consumer {
         let mut reads = 0;
         let read = loop {
             reads += 1;
-            if reads > SKIPPING_READS_MAX {
+            if self.version >= EMPTY_BATCHES_SENT_SINCE || reads > SKIPPING_READS_MAX {
                 hidden.empty_below = Offset::ZERO;
             }
 
@@ -262,7 +262,7 @@ impl Consumer {
 
         results.has_more |= slice.as_ref().is_some_and(|slice| slice.more);
         if let Some(slice) = &slice
-            && (hidden.resets || slice.has_empty_batches)
+            && (hidden.resets || (slice.has_empty_batches && from < hidden.empty_below))
         {
             let stored = Box::pin(slice.bytes())
                 .await

@@ -16,6 +16,10 @@ use crate::broker::Broker;
 /// The clients that we know to show control records use older versions of Fetch.
 const RESETS_SKIPPED_SINCE: i16 = 11;
 
+/// kafkajs and kafka-go use older versions of Fetch. Mirrors and backups need the empty batches, to
+/// compare them with their copies.
+pub(super) const EMPTY_BATCHES_SENT_SINCE: i16 = 12;
+
 /// Whether a consumer that fetches with `version` must not get a reset.
 pub(super) fn hides_resets(broker: &Broker, version: i16) -> bool {
     version < RESETS_SKIPPED_SINCE && broker.snapshot_now().image.supports_mirrors()
