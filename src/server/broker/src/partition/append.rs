@@ -107,6 +107,11 @@ impl Partition {
         checked == Err(ErrorCode::NotEnoughReplicas)
     }
 
+    /// Whether this broker leads the partition, and no follower is in sync.
+    pub(crate) fn is_only_in_sync_replica(&self) -> bool {
+        self.state.with_now(|state| state.isr_size() == Some(1))
+    }
+
     async fn append_checked(
         self: &Arc<Partition>,
         batches: Vec<Batch>,

@@ -310,7 +310,7 @@ fn unacknowledged(response: &ProduceResponse) -> Reply {
 /// of the appends, so that the others are acknowledged by then, and the request wakes up only once.
 ///
 /// The `timeout` is for other replicas. Kafka needs none with acks=1 or a single replica, so clients
-/// may send 0. If it passes while this broker still syncs, it begins again after that sync.
+/// may send 0. In these cases, a timeout that passes while this broker syncs begins again afterwards.
 async fn await_acknowledgements(
     broker: &Broker,
     mut pending: Vec<Pending>,
@@ -327,7 +327,8 @@ async fn await_acknowledgements(
     {
         let mut result = partition.until_acknowledged(wait, deadline).await;
 
-        if result.is_err() && broker.runtime.clock.now() >= deadline {
+        let is_late = result.is_err() && broker.runtime.clock.now() >= deadline;
+        if is_late && (wait.acks == Acks::Leader || partition.is_only_in_sync_replica()) {
             let own_sync = AckWait {
                 acks: Acks::Leader,
                 ..wait
