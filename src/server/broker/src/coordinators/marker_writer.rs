@@ -51,8 +51,8 @@ impl MarkerWriter {
         }
     }
 
-    /// Writes a marker, and waits until `deadline` that it is committed. A marker that is in the
-    /// log already is not written again.
+    /// Writes a marker, and waits until `deadline` that it is committed. A marker that is repeated
+    /// after a timeout is not written again.
     pub(crate) async fn write(
         &self,
         partition: &TopicPartition,
@@ -82,7 +82,7 @@ impl MarkerWriter {
                 .map(Progress::Appended)
         };
 
-        match progress {
+        let code = match progress {
             Ok(Progress::Done(code)) => code,
             Ok(Progress::Appended(wait)) => {
                 match self.acknowledged(&partition, wait, deadline).await {
@@ -101,7 +101,14 @@ impl MarkerWriter {
                 );
                 refused.code
             }
+        };
+
+        if code != ErrorCode::RequestTimedOut {
+            partition
+                .awaited_markers
+                .with_now(|all| all.end(marker.producer_id));
         }
+        code
     }
 
     /// Waits a moment if the log of `partition` is not open yet.

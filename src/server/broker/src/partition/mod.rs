@@ -2,6 +2,7 @@
 //! its decisions.
 
 pub(crate) mod append;
+mod awaited_markers;
 pub(crate) mod batch_chunks;
 pub(crate) mod condition;
 pub(crate) mod copying;
@@ -41,6 +42,7 @@ use crate::fetch::purgatory::Purgatory;
 use crate::fetch::waiters::{Kind, Waiters};
 use crate::log_directories::log_directory::LogDirectory;
 use crate::replication_throttles::{Throttled, Throttles};
+use awaited_markers::AwaitedMarkers;
 use condition::{Completeness, Repair};
 use copying::CopyRules;
 use counters::PartitionCounters;
@@ -68,6 +70,8 @@ pub struct Partition {
     pub(crate) waiters: Waiters,
     /// The producers whose transactions are being verified.
     pub(crate) verifications: Shared<Verifications>,
+    /// The markers that their coordinators may repeat.
+    pub(crate) awaited_markers: Shared<AwaitedMarkers>,
     /// A change of the metadata that is not applied yet.
     pending_change: Shared<PendingChange>,
     /// Raised when all changes are applied.
@@ -280,6 +284,7 @@ impl Partition {
             state: runtime.shared(state),
             waiters: Waiters::new(runtime),
             verifications: runtime.shared(Verifications::default()),
+            awaited_markers: runtime.shared(AwaitedMarkers::default()),
             pending_change: runtime.shared(PendingChange::default()),
             changes_applied: Signal::new(),
             deposed: Signal::new(),

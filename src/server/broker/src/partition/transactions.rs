@@ -165,17 +165,8 @@ impl Partition {
             .state
             .with(|state| state.replica.check_append(Acks::All))
             .await?;
-        let verdict = log
-            .producers()
-            .judge_marker(new)
-            .map_err(|error| self.refusal(error))?;
-
-        if verdict == MarkerVerdict::Written {
-            return Ok(OffsetsMarker::Written(AckWait {
-                acks: Acks::All,
-                leader_epoch,
-                required: log.log_end_offset(),
-            }));
+        if let Some(wait) = self.admit_marker(log, new, leader_epoch)? {
+            return Ok(OffsetsMarker::Written(wait));
         }
 
         let sent = self
@@ -225,18 +216,9 @@ impl Partition {
             });
         }
 
-        let verdict = log
-            .producers()
-            .judge_marker(new)
-            .map_err(|error| self.refusal(error))?;
-
-        if verdict == MarkerVerdict::Written {
+        if let Some(wait) = self.admit_marker(log, new, leader_epoch)? {
             sometimes!("a marker was sent again");
-            return Ok(AckWait {
-                acks: Acks::All,
-                leader_epoch,
-                required: log.log_end_offset(),
-            });
+            return Ok(wait);
         }
 
         let ended = with_epoch_rule(log, new);
@@ -255,6 +237,39 @@ impl Partition {
             .with(|all| all.end_by_marker(&ended))
             .await;
         Ok(appended.wait)
+    }
+
+    /// What a marker waits for if it is in the log already; `None` if the caller must write it.
+    fn admit_marker(
+        &self,
+        log: &Log,
+        new: &NewMarker,
+        leader_epoch: LeaderEpoch,
+    ) -> Result<Option<AckWait>, Refused> {
+        let verdict = log
+            .producers()
+            .judge_marker(new)
+            .map_err(|error| self.refusal(error))?;
+        let whole_log = AckWait {
+            acks: Acks::All,
+            leader_epoch,
+            required: log.log_end_offset(),
+        };
+
+        let has_ended = log.producers().get(new.producer_id).is_some_and(|known| {
+            known.epoch() == new.epoch
+                && known.coordinator_epoch() == new.marker.coordinator_epoch
+                && known.transaction_start().is_none()
+        });
+        let awaited = &self.awaited_markers;
+        if has_ended && let Some(wait) = awaited.with_now(|all| all.repeat(new, whole_log)) {
+            // It may also be the marker of a later transaction without batches.
+            self.verifications.with_now(|all| all.end_by_marker(new));
+            return Ok(Some(wait));
+        }
+
+        awaited.with_now(|all| all.begin(new));
+        Ok((verdict == MarkerVerdict::Written).then_some(whole_log))
     }
 }
 
