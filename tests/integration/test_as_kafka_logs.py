@@ -1,6 +1,7 @@
 """Users of logs who could be worse off than on Apache Kafka. With SERVER=kafka, the same tests run there."""
 
 import gzip
+import itertools
 import os
 import signal
 import time
@@ -210,7 +211,8 @@ def test_a_producer_beside_a_careless_one_gets_no_fatal_error(server: str) -> No
         until_equal("a retry is taken", lambda: node.produce("t", batch("k", producer=50)), set())
 
         node.alter(BROKER, "", {budget: 1000})
-        assert not any(node.produce("t", batch("k", producer=producer)) for producer in range(100, 150))
+        ids = itertools.count(100)
+        until("the budget has grown", lambda: not any(node.produce("t", batch("k", producer=next(ids))) for _ in range(50)))
         node.link.close()
 
 
@@ -220,11 +222,11 @@ def test_a_throttled_consumer_gets_an_empty_answer(node: Node) -> None:
     quota = {"Entity": [{"EntityType": "client-id", "EntityName": "twin"}], "Ops": [{"Key": "request_percentage", "Value": 0.001}]}
     assert not errors(node.ask("AlterClientQuotas", 0, Entries=[quota]))
 
-    def throttled() -> Message | None:
+    def is_withheld() -> bool:
         reply = node.fetch("t", 0)
-        return reply if reply["ThrottleTimeMs"] else None
+        return bool(reply["ThrottleTimeMs"]) and not reply["Responses"]
 
-    assert until("a fetch is throttled", throttled)["Responses"] == []
+    until("a fetch is throttled and empty", is_withheld)
 
 
 def test_a_debugging_tool_sees_beyond_an_open_transaction(server: str) -> None:

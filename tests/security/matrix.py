@@ -97,7 +97,7 @@ def change_topics(clients, ids, names):
         doomed = [dict(Name=None, TopicId=one["TopicId"]) if one["Name"] == by_id else dict(Name=by_name, TopicId=NO_ID) for one in made["Topics"]]
         answers[f"DeleteTopics v6 [existing] {user}"] = normal(client.ask("DeleteTopics", 6, Topics=doomed, TimeoutMs=30000), names)
         answers[f"CreateTopics v7 [really] {user}"] = normal(client.ask("CreateTopics", 7, Topics=[dict(topic, Name=new)], timeoutMs=30000), names)
-        # Milena answers when the topic exists, Kafka before
+        # The answer comes before the topic exists.
         answer = client.ask("Metadata", 12, Topics=[dict(Name=automatic)], AllowAutoTopicCreation=True)
         is_denied = answers[f"Metadata v12 [automatic] {user}"] = TOPIC_DENIED in error_codes(answer)
         if not is_denied:

@@ -123,6 +123,9 @@ fn a_limit_for_tombstones_that_was_lowered_during_a_pause_counts() {
             .call(&request)
             .await
             .unwrap();
+
+        // The answer does not wait for the creation.
+        wait(&lab, 2).await;
         admin::resume(&lab, false).await;
         lab.until("t", |reported| reported.committed == 13).await;
         assert_eq!(lab.findings(lab.pair()).await, [""; 0]);

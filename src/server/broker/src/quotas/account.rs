@@ -112,14 +112,17 @@ impl Account {
     }
 
     /// Charges a fetch whose response has `bytes`, and mutes the connection for the time in the
-    /// verdict.
+    /// verdict. A client that is already above its quota of time gets nothing and pays nothing, so
+    /// that it advances even if each of its fetches exceeds that quota.
     pub(crate) fn charge_fetch(&self, bytes: usize) -> FetchVerdict {
-        let for_time = self.charge_time();
-        if !for_time.is_zero() {
-            return FetchVerdict::Withhold(for_time);
+        let owed = self.charge_duration(Duration::ZERO);
+        if !owed.is_zero() {
+            return FetchVerdict::Withhold(owed);
         }
+
+        let for_time = self.charge_time();
         let Some(limit) = self.limit(Kind::Fetch) else {
-            return FetchVerdict::Send(Duration::ZERO);
+            return FetchVerdict::Send(for_time);
         };
 
         let now = self.quotas.runtime.clock.now();
@@ -129,7 +132,10 @@ impl Account {
             .with_now(|usage| usage.fetch(&limit, bytes, now));
         let (FetchVerdict::Send(time) | FetchVerdict::Withhold(time)) = verdict;
         self.mute(Kind::Fetch, time);
-        verdict
+        match verdict {
+            FetchVerdict::Send(_) => FetchVerdict::Send(time.max(for_time)),
+            FetchVerdict::Withhold(_) => FetchVerdict::Withhold(time.max(for_time)),
+        }
     }
 
     /// Charges the `bytes` of records in a share fetch, and mutes the connection for the time that it
@@ -163,11 +169,14 @@ impl Account {
     }
 
     fn charge_time(&self) -> Duration {
+        self.charge_duration(self.spent.with_now(|spent| *spent))
+    }
+
+    fn charge_duration(&self, spent: Duration) -> Duration {
         let Some(limit) = self.limit(Kind::Request) else {
             return Duration::ZERO;
         };
 
-        let spent = self.spent.with_now(|spent| *spent);
         let now = self.quotas.runtime.clock.now();
         let time = self
             .quotas
