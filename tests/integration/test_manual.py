@@ -39,8 +39,7 @@ def test_the_chapters_quote_their_scenarios() -> None:
 @pytest.mark.parametrize(("verb", "exit_code"), [("run", 0), ("replay", 1)])
 def test_the_simulator_prints_what_the_readme_shows(verb: str, exit_code: int) -> None:
     readme = (ROOT / "README.md").read_text("utf-8")
-    [(arguments, shown)] = re.findall(rf"\$ cargo sim ({verb} .*?)
-(.*?)```", readme, re.DOTALL)
+    [(arguments, shown)] = re.findall(rf"\$ cargo sim ({verb} .*?)\n(.*?)```", readme, re.DOTALL)
 
     command = [os.environ["MILENA_SIM"], *arguments.split()]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)

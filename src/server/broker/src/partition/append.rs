@@ -75,7 +75,7 @@ impl Partition {
         verification: Option<Verification>,
         request: Option<&Request>,
     ) -> Result<Appended, Refused> {
-        if acks != Acks::All && self.state.with_now(|state| state.isr_size() > Some(1)) {
+        if acks != Acks::All && self.state.with(|state| state.isr_size() > Some(1)).await {
             self.services.counters.lone_appends.inc();
         }
 

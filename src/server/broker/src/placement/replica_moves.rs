@@ -261,9 +261,9 @@ impl ReplicaMover {
     /// Deletes the copies of interrupted moves that have been cancelled or redirected.
     async fn delete_unwanted_copies(&self) {
         let interrupted = &self.moves.interrupted;
-        for (id, (directory, name)) in interrupted.with_now(|copies| copies.clone()) {
+        for (id, (directory, name)) in interrupted.with(|copies| copies.clone()).await {
             if !self.moves.is_moving(id, directory) {
-                interrupted.with_now(|copies| copies.remove(&id));
+                interrupted.with(|copies| copies.remove(&id)).await;
                 delete_copy(&self.removal, self.directories.by_id(directory), &name).await;
             }
         }
@@ -279,7 +279,8 @@ impl ReplicaMover {
         let (directory, name) = self
             .moves
             .interrupted
-            .with_now(|copies| copies.remove(&partition.id))?;
+            .with(|copies| copies.remove(&partition.id))
+            .await?;
         let destination = self.directories.by_id(directory);
         let disk = destination.disk();
         let points = destination.points();

@@ -59,6 +59,6 @@ async fn refresh(runtime: Runtime, metadata: MetadataView, published: HostsByAdd
                 by_address.entry(*address).or_default().push(host.clone());
             }
         }
-        published.with_now(|known| *known = by_address);
+        published.with(|known| *known = by_address).await;
     }
 }

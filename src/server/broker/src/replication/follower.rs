@@ -292,7 +292,10 @@ impl Partition {
         } else {
             diverging.end
         };
-        let high_watermark = self.state.with_now(|state| state.replica.high_watermark());
+        let high_watermark = self
+            .state
+            .with(|state| state.replica.high_watermark())
+            .await;
         log.config().compacted && leader_reach >= high_watermark.offset()
     }
 

@@ -1,6 +1,7 @@
 //! A segment as readers see it: a file, and the indexes of its first `size` bytes. It is immutable.
 //! The writer makes a new value for each append, which only costs a few reference counts.
 
+pub(crate) mod aside;
 pub(crate) mod fault;
 pub(crate) mod headers;
 pub mod index;

@@ -11,7 +11,7 @@ use super::replay::{InDamage, Replayed};
 use super::snapshots;
 use crate::audit::LogStep;
 use crate::names::{TRUNCATING, join};
-use crate::open::unexpected_files::{copy_aside, set_aside};
+use crate::segment::aside::{copy_aside, set_aside};
 use crate::segment::remove::{remove_segment, remove_segments};
 use crate::{Log, LogError};
 
