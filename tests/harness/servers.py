@@ -7,7 +7,7 @@ import contextlib
 import os
 import socket
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from typing import Any, TypeVar
 
 from . import programs
 from .cluster import CLUSTER_ID, Cluster, replication
@@ -17,6 +17,8 @@ from .waiting import PATIENCE_SECONDS
 PEER_KAFKA = str(programs.ROOT / "tests/peer-kafka/kafka")
 QUICK_JVM = {"JAVA_TOOL_OPTIONS": "-XX:TieredStopAtLevel=1"}
 FEW_PARTITIONS = {f"{topic}.num.partitions": 3 for topic in ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic")}
+
+AnyServers = TypeVar("AnyServers", bound="Servers")
 
 
 class Servers:
@@ -56,7 +58,7 @@ class Servers:
             self.lab.properties(str(node), {**self.basics(node), **self.settings})
             self.format(node, *[f"--add-scram={user}" for user in scram])
 
-    def __enter__(self) -> "Servers":  # noqa: PYI034 (Python 3.10 has no Self)
+    def __enter__(self: AnyServers) -> AnyServers:  # noqa: PYI019 (Python 3.10 has no Self)
         with contextlib.ExitStack() as on_failure:
             on_failure.push(self.lab)
             # No node serves before a majority runs.
