@@ -93,7 +93,7 @@ fn relative_directories_are_described_from_the_root_and_found_by_both_paths() {
 }
 
 #[test]
-fn a_topic_with_the_longest_name_cannot_be_moved_as_in_kafka() {
+fn a_topic_with_the_longest_name_can_be_moved() {
     let one = Scratch::new("longest-one");
     let two = Scratch::new("longest-two");
     let server = start(&[one.path(), two.path()]);
@@ -102,8 +102,10 @@ fn a_topic_with_the_longest_name_cannot_be_moved_as_in_kafka() {
 
     assert_eq!(
         try_moves(&server, &name, &[(&[0], two.path())]),
-        [ErrorCode::InvalidTopicException]
+        [ErrorCode::None]
     );
+    until_moved(one.path());
+    assert!(two.path().join(format!("{name}-0")).exists());
 }
 
 #[test]
