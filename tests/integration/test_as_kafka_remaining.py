@@ -1,5 +1,6 @@
 """Users who do worse than on Apache Kafka have a way out. docs/reference/deviations.toml names them."""
 
+import json
 import signal
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
@@ -7,11 +8,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from confluent_kafka import Producer
 from harness import programs
 from harness.cluster import replication
 from harness.lab import Settings
 from harness.servers import Servers, mixed
-from harness.waiting import until, until_equal
+from harness.waiting import PATIENCE_SECONDS, until, until_equal
 from twin.link import Link, errors, request
 from twin.schema import Message
 
@@ -110,3 +112,32 @@ def test_a_member_keeps_its_partitions_when_its_group_comes_from_kafka(server: s
         after = until("the next epoch begins", lambda: assigned(before["MemberEpoch"], before["Assignment"]["TopicPartitions"]))
         assert after["Assignment"] == before["Assignment"]
         assert after["MemberEpoch"] == before["MemberEpoch"] + 1
+
+
+def test_a_tombstone_goes_once_the_missing_replica_is_reassigned() -> None:
+    with Brokers(programs.milena(), nodes=2, settings={"log.cleaner.backoff.ms": 50}) as cluster:
+        cluster.create([1, 2], min_isr=1)
+        cluster.configure(TOPIC, "t", {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": 0, "segment.ms": 1, "delete.retention.ms": 0})
+        cluster.processes[2].kill(signal.SIGTERM)
+        cluster.until_in_sync(1)
+        producer = Producer({"bootstrap.servers": f"127.0.0.1:{cluster.ports[1]}"})
+
+        def values(key: str) -> list[str | None]:
+            # Another record closes the segment, and gives the cleaner work.
+            producer.produce("t", key="filler", value="any")
+            assert producer.flush(PATIENCE_SECONDS) == 0
+            lines = cluster.milena("consume", "t", "--from", "beginning", "--exit", "--json").splitlines()
+            return [record["value"] for record in map(json.loads, lines) if record["key"] == key]
+
+        def erase(key: str) -> None:
+            producer.produce("t", key=key, value="secret")
+            producer.produce("t", key=key, value=None)
+            until("the value is gone", lambda: "secret" not in values(key))
+
+        # With all replicas in sync, the second cleaning would remove the first tombstone.
+        for key in ["ann", "bob", "cay"]:
+            erase(key)
+        assert values("ann") == [None]
+
+        assert not cluster.reassign([1])
+        until("the tombstone is gone", lambda: not values("ann"))
