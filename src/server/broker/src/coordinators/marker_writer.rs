@@ -106,7 +106,8 @@ impl MarkerWriter {
         if code != ErrorCode::RequestTimedOut {
             partition
                 .awaited_markers
-                .with_now(|all| all.end(marker.producer_id));
+                .with(|all| all.end(marker.producer_id))
+                .await;
         }
         code
     }

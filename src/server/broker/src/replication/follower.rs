@@ -292,10 +292,7 @@ impl Partition {
         } else {
             diverging.end
         };
-        let high_watermark = self
-            .state
-            .with(|state| state.replica.high_watermark())
-            .await;
+        let high_watermark = self.state.with_now(|state| state.replica.high_watermark());
         log.config().compacted && leader_reach >= high_watermark.offset()
     }
 
@@ -320,7 +317,10 @@ impl Partition {
 
         // A leader has all committed records that it has not deleted, unless it was elected
         // uncleanly or its disk has gone back in time. Then this log may have the last copy.
-        let high_watermark = self.state.with_now(|state| state.replica.high_watermark());
+        let high_watermark = self
+            .state
+            .with(|state| state.replica.high_watermark())
+            .await;
         let committed = to.max(leader_start).max(log.local_start())..high_watermark.offset();
         let removal = if committed.is_empty() || !may_be_last_copy {
             Removal::Delete
