@@ -112,13 +112,15 @@ fn go_on(data: Scratch, more: Range<u32>) -> Session {
 
 /// The log start offset and the start of the first leader epoch, as Kafka would read them.
 fn starts_for_kafka(data: &Scratch) -> [i64; 2] {
-    let text = |name| fs::read_to_string(data.path().join(name)).unwrap();
-    let starts = text(STARTS);
-    let epochs = text(EPOCHS);
+    let text = |name| fs::read_to_string(data.path().join(name));
+    let starts = text(STARTS).unwrap_or_default();
+    let epochs = text(EPOCHS).unwrap();
 
+    // A start that has never moved needs no entry: Kafka then takes 0.
     let log_start = starts
         .lines()
-        .find_map(|line| line.strip_prefix("history 0 "));
+        .find_map(|line| line.strip_prefix("history 0 "))
+        .or(Some("0"));
     let epoch_start = epochs.split_whitespace().nth(3);
     [log_start, epoch_start].map(|offset| offset.unwrap().parse().unwrap())
 }
