@@ -140,6 +140,7 @@ fn cut_off(reports: &Reports, now: Instant) -> Vec<i32> {
 
     // The broker with the most broken links goes first. Of equal ones, the one that is not reached.
     let mut blamed = Vec::new();
+    let mut suspects = 0;
     while !broken.is_empty() {
         let suspicion = |broker: &i32| {
             let outgoing = broken.keys().filter(|(from, _)| from == broker).count();
@@ -162,6 +163,12 @@ fn cut_off(reports: &Reports, now: Instant) -> Vec<i32> {
             blamed.push(worst);
         }
         broken.retain(|link, _| !is_own(link));
+        suspects += 1;
+    }
+
+    // If most brokers are cut off, the one whose time is up first is no worse than the others.
+    if suspects * 2 > reports.len() {
+        return Vec::new();
     }
     blamed
 }
