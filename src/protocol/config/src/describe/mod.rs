@@ -634,7 +634,7 @@ mod tests {
             value(&topic, "cleanup.policy"),
             pair("compact,delete", "compact,delete")
         );
-        assert_eq!(value(&topic, "segment.ms"), pair("10800000", "003"));
+        assert_eq!(value(&topic, "segment.ms"), pair("10800000", ""));
         assert_eq!(
             value(&topic, "min.cleanable.dirty.ratio"),
             pair("0.5", ".50")

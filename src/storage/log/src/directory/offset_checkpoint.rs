@@ -63,7 +63,7 @@ impl OffsetCheckpoint {
         };
         let text = read_text(disk, name).await;
         let aside = format!("{name}{UNREADABLE}");
-        let is_new = matches!(text, Ok(None)) && matches!(read_text(disk, &aside).await, Ok(None));
+        let is_new = matches!(text, Ok(None)) && !exists(disk, &aside).await.map_err(failed)?;
 
         let decoded = match text {
             Ok(None) => Ok(BTreeMap::new()),
@@ -208,5 +208,14 @@ impl OffsetCheckpoint {
             .await;
 
         Ok(())
+    }
+}
+
+/// Whether there is a file `name`, even one that holds no text.
+async fn exists(disk: &Arc<dyn Disk>, name: &str) -> io::Result<bool> {
+    match read_text(disk, name).await {
+        Ok(text) => Ok(text.is_some()),
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok(true),
+        Err(error) => Err(error),
     }
 }
