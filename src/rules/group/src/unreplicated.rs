@@ -3,7 +3,7 @@
 //! While the partition lacks replicas, its high watermark stands still. Lag monitors and tools must
 //! still get their answers, and no client may see an offset that a failover can take back.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use milena_types::Offset;
 use milena_wire::Str;
@@ -24,6 +24,9 @@ pub(crate) struct Unreplicated {
     by_group: BTreeMap<Str, Changes>,
     /// [`Replaced::bytes`] of all groups.
     replaced_bytes: usize,
+    /// Deleted topics that still have replaced offsets. No failover brings such a topic back, and
+    /// its offset would make a consumer skip the records of a new topic with the same name.
+    deleted_topics: BTreeSet<Str>,
 }
 
 /// The changes of one group.
@@ -42,6 +45,13 @@ struct Changes {
 struct Replaced {
     position: Offset,
     before: Option<Committed>,
+}
+
+impl Changes {
+    fn replaces_offsets_of(&self, topic: &Str) -> bool {
+        let partitions = (topic.clone(), i32::MIN)..=(topic.clone(), i32::MAX);
+        self.replaced.range(partitions).next().is_some()
+    }
 }
 
 impl Replaced {
@@ -63,17 +73,16 @@ impl Unreplicated {
         }
         self.by_group.get_mut(group_id)
     }
-}
 
-impl Groups {
-    /// Forgets the changes below `high_watermark`. Later ones are remembered from now on.
-    pub fn set_high_watermark(&mut self, high_watermark: Offset) {
-        let all = &mut self.unreplicated;
-        if all.high_watermark.replace(high_watermark) == Some(high_watermark) {
-            return;
+    /// Call this before the offsets of `topics` are deleted.
+    pub(crate) fn note_deleted(&mut self, topics: impl Iterator<Item = Str>) {
+        if self.high_watermark.is_some() {
+            self.deleted_topics.extend(topics);
         }
+    }
 
-        all.by_group.retain(|_, changes| {
+    fn forget_below(&mut self, high_watermark: Offset) {
+        self.by_group.retain(|_, changes| {
             let Changes {
                 replaced,
                 offsets_changed_at,
@@ -81,7 +90,7 @@ impl Groups {
             } = changes;
             replaced.retain(|_, list| {
                 while let Some(first) = list.pop_front_if(|first| first.position < high_watermark) {
-                    all.replaced_bytes -= first.bytes();
+                    self.replaced_bytes -= first.bytes();
                 }
                 !list.is_empty()
             });
@@ -89,6 +98,21 @@ impl Groups {
             offsets_changed_at.take_if(|position| *position < high_watermark);
             members_changed_at.take_if(|position| *position < high_watermark);
             !replaced.is_empty() || offsets_changed_at.is_some() || members_changed_at.is_some()
+        });
+    }
+}
+
+impl Groups {
+    /// Forgets the changes below `high_watermark`. Later ones are remembered from now on.
+    pub fn set_high_watermark(&mut self, high_watermark: Offset) {
+        let all = &mut self.unreplicated;
+        if all.high_watermark.replace(high_watermark) != Some(high_watermark) {
+            all.forget_below(high_watermark);
+        }
+
+        all.deleted_topics.retain(|topic| {
+            let mut groups = all.by_group.values();
+            groups.any(|changes| changes.replaces_offsets_of(topic))
         });
     }
 
@@ -118,7 +142,9 @@ impl Groups {
             return true;
         };
         let checks_new_epoch = names_member(request) && changes.members_changed_at.is_some();
-        changes.offsets_changed_at.is_none() && !checks_new_epoch
+        let mut deleted_topics = self.unreplicated.deleted_topics.iter();
+        let has_deleted_topic = deleted_topics.any(|topic| changes.replaces_offsets_of(topic));
+        changes.offsets_changed_at.is_none() && !checks_new_epoch && !has_deleted_topic
     }
 
     /// The offsets for `request` as they were at the high watermark. `None` if the `newest` ones

@@ -394,6 +394,7 @@ impl Groups {
             .map(|(name, id)| (Str::from(name), *id))
             .collect();
         let topic_ids: Vec<TopicId> = topics.values().copied().collect();
+        self.unreplicated.note_deleted(topics.keys().cloned());
 
         for (group_id, group) in &mut self.groups {
             let mut decision = Decision {

@@ -1,7 +1,7 @@
 //! Reads while the high watermark is behind the end of the log.
 
 use milena_machine::Decide;
-use milena_types::Offset;
+use milena_types::{Offset, TopicId, TopicName};
 use milena_wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
 
 use super::consumer_groups::{join, world};
@@ -68,6 +68,22 @@ fn a_fetch_waits_for_a_commit_that_the_last_coordinator_may_have_acknowledged() 
 
     world.groups.set_high_watermark(Offset(1));
     assert_eq!(fetch(world, false), (Some(7), true));
+}
+
+#[test]
+fn a_fetch_never_shows_the_offset_of_a_deleted_topic() {
+    let world = &mut world();
+    world.append(Record::Plain(offset(Some(7))));
+    world.groups.set_high_watermark(Offset(1));
+
+    let orders = (TopicName::new("orders").unwrap(), TopicId::default());
+    world.ask(Request::TopicsDeleted(vec![orders]));
+    world.groups.set_high_watermark(Offset(1));
+    assert_eq!(fetch(world, false), (None, false));
+
+    world.groups.set_high_watermark(Offset(2));
+    world.append(Record::Plain(offset(Some(1))));
+    assert_eq!(fetch(world, false), (None, true));
 }
 
 #[test]
