@@ -74,8 +74,17 @@ fn an_existing_topic_is_written_only_on_request_and_never_deleted() {
     ];
     let printed = session.succeed(&[&SHORT[..], &flags].concat(), b"");
     assert!(printed.contains("Read back all"), "{printed}");
+    assert!(printed.contains("synced each record"), "{printed}");
     assert!(!printed.contains("delivery"), "{printed}");
     assert!(topics(&session).contains("orders"));
+}
+
+#[test]
+fn the_report_says_that_the_broker_did_not_sync() {
+    let session = start("bench-unsynced");
+    let flags = ["--rate=1000", "--set=flush.messages=1000000"];
+    let printed = session.succeed(&[&SHORT[..], &flags].concat(), b"");
+    assert!(printed.contains("without syncing"), "{printed}");
 }
 
 #[test]

@@ -54,13 +54,17 @@ impl Benchmark {
         };
 
         Box::pin(async move {
-            let ready = select! {
-                ready = topic.until_ready(client) => ready?,
+            let preparation = async {
+                let ready = topic.until_ready(client).await?;
+                Ok::<_, Problem>((ready, topic.records_per_sync(client).await))
+            };
+            let (ready, records_per_sync) = select! {
+                prepared = preparation => prepared?,
                 () = controls.interrupts.notified() => return Err("interrupted".to_owned()),
             };
 
             let load = Load::new(client, rpc, topic, ready, self.template, &self.options);
-            conduct::run(load, &self.options, controls).await
+            conduct::run(load, &self.options, records_per_sync, controls).await
         })
     }
 }

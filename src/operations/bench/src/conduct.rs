@@ -39,6 +39,7 @@ pub struct Controls<'a> {
 pub async fn run(
     load: Arc<Load>,
     options: &Options,
+    records_per_sync: Option<u64>,
     controls: Controls<'_>,
 ) -> Result<Report, Problem> {
     let runtime = &load.runtime;
@@ -78,6 +79,7 @@ pub async fn run(
         measured: load.measurements.with(|measured| measured.clone()).await,
         findings: load.ledger.with(|ledger| ledger.findings().clone()).await,
         was_interrupted,
+        records_per_sync,
     })
 }
 
@@ -250,16 +252,22 @@ impl Progress {
         let acknowledged = load
             .ledger
             .with_now(|ledger| ledger.findings().acknowledged);
-        let (begin, p99, error) = load.measurements.with_now(|measured| {
+        let (begin, end, p99, error) = load.measurements.with_now(|measured| {
             let p99 = measured.acknowledgement.quantile(0.99);
-            (measured.begin, p99, measured.last_error.clone())
+            (
+                measured.begin,
+                measured.end,
+                p99,
+                measured.last_error.clone(),
+            )
         });
 
         let records = (acknowledged - self.last_acknowledged) * load.template.records();
         let rate = records as f64 / now.since(self.last_time).as_secs_f64();
         let seconds = now.since(self.start).as_secs_f64();
+        let total = end.since(self.start).as_secs_f64();
         let mut line = format!(
-            "{seconds:>4.0} s {:>12} records/s, ",
+            "{seconds:>4.0} of {total:.0} s {:>12} records/s, ",
             show_count(rate as u64)
         );
         if now < begin.after(WATCH_INTERVAL) {

@@ -95,7 +95,10 @@ fn latency_chart(report: &Report) -> String {
             let latency = histogram.quantile(1.0 - 0.1_f64.powf(x * nines));
             points.push((x, (exponent(latency) - low) / (high - low)));
         }
-        chart.curve(&points, COLOURS[index]);
+
+        // The curves are often the same, so the one below is wider.
+        let width = if index + 1 < latencies.len() { 6 } else { 2 };
+        chart.line(&points, COLOURS[index], width);
         chart.legend(index, name, COLOURS[index]);
     }
 

@@ -60,6 +60,8 @@ pub struct Report {
     pub(crate) measured: Measurements,
     pub(crate) findings: Findings,
     pub(crate) was_interrupted: bool,
+    /// The topic's `flush.messages`, if the brokers show it.
+    pub(crate) records_per_sync: Option<u64>,
 }
 
 impl Report {
@@ -127,12 +129,27 @@ impl Report {
         rows
     }
 
-    /// Sentences about a missed rate, errors, and the check.
+    /// Whether each acknowledgement waited for the disk. That decides which rates can be compared.
+    fn is_synced(&self) -> Option<bool> {
+        let records_per_sync = self.records_per_sync?;
+        Some(records_per_sync <= self.workload.batch_records)
+    }
+
+    /// Sentences about syncs, a missed rate, errors, and the check.
     pub fn notes(&self) -> Vec<String> {
         let measured = &self.measured;
         let findings = &self.findings;
         let records = |batches: u64| show_count(batches * self.workload.batch_records);
-        let mut notes = Vec::new();
+
+        let syncs = match self.is_synced() {
+            Some(true) => "The broker synced each record to disk before its acknowledgement",
+            Some(false) => "The broker acknowledged records without syncing them to disk",
+            None => "The broker does not show whether it syncs records to disk",
+        };
+        let mut notes = vec![format!("{syncs} (flush.messages).")];
+        if self.workload.rate.is_none() {
+            notes.push("Without --rate, the latency is mostly time spent in a queue.".to_owned());
+        }
 
         if let Some(rate) = self.workload.rate
             && measured.unsent_records as f64 > measured.records as f64 * UNSENT_SHARE_MAX
@@ -205,6 +222,7 @@ impl Report {
                 "acks": workload.acks(),
                 "rate": workload.rate,
             },
+            "synced": self.is_synced(),
             "begin_time_ms": self.begin_time.get(),
             "seconds": measured.seconds(),
             "records": measured.records,

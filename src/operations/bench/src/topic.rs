@@ -114,6 +114,17 @@ impl Topic {
         self.until_ready(client).await.map(drop)
     }
 
+    /// The topic's `flush.messages`. A user who may not see it can still measure.
+    pub(crate) async fn records_per_sync(&self, client: &Client) -> Option<u64> {
+        let topics = std::slice::from_ref(&self.name);
+        let settings = client
+            .topic_settings(topics, &["flush.messages"])
+            .await
+            .ok()?;
+        let flush = settings.get(&self.name)?.first()?;
+        flush.value.as_ref()?.parse().ok()
+    }
+
     /// As [`Topic::until_served`], and returns what the leaders have answered.
     pub(crate) async fn until_ready(&self, client: &Client) -> Result<Ready, Problem> {
         let runtime = client.runtime();
