@@ -38,7 +38,7 @@ const HINTS: &[(&str, &[&str], &str)] = &[
     ("registry", &["schema", "subject"], "use milena schema"),
     ("topic", &["produce"], "use milena produce TOPIC"),
     ("topic", &["consume"], "use milena consume TOPIC"),
-    ("topic", &["trim-prefix"], "use milena topic delete-records"),
+    ("topic", &["trim-prefix", "truncate", "purge"], "use milena topic delete-records"),
     ("topic", &["alter-config", "--add-config"], "use milena topic alter TOPIC --set KEY=VALUE"),
     ("topic", &["-t", "--topic"], "the topic takes no option, as in milena topic describe TOPIC"),
     ("topic", &["--replicas"], "use --replication-factor"),

@@ -12,7 +12,7 @@ mod habits;
 
 use std::process::ExitCode;
 
-use clap::{CommandFactory, Parser};
+use clap::{CommandFactory, FromArgMatches};
 use milena_host::{Host, HostOptions};
 use milena_terminal::{Problem, input, logging};
 
@@ -29,7 +29,9 @@ fn main() -> ExitCode {
     }
 
     let arguments = input::arguments::reorder(&Cli::command(), arguments);
-    let cli = Cli::try_parse_from(&arguments)
+    let cli = command::overview::with_groups(Cli::command())
+        .try_get_matches_from(&arguments)
+        .and_then(|matches| Cli::from_arg_matches(&matches))
         .unwrap_or_else(|error| habits::with_hint(error, &arguments).exit());
     if matches!(
         cli.command,

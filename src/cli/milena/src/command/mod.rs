@@ -20,6 +20,7 @@ pub mod migrate;
 pub mod mirror;
 pub mod moves;
 mod operator;
+pub mod overview;
 mod partitions;
 pub mod probe;
 pub mod produce;
@@ -220,7 +221,7 @@ mod tests {
     /// The help of all other commands is in `docs/reference/commands.md`.
     #[test]
     fn the_help_of_milena_and_of_one_command() {
-        let mut command = super::Cli::command().term_width(100);
+        let mut command = super::overview::with_groups(super::Cli::command()).term_width(100);
         command.build();
 
         let overview = command.render_long_help();
