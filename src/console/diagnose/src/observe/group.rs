@@ -125,6 +125,9 @@ async fn look_closely(
     }: GroupLag,
     older_than: Duration,
 ) -> (GroupFacts, Blockers) {
+    let mut lags = partitions.values().map(|state| &state.lag);
+    let is_new = group.protocol_type == "consumer" && lags.all(|lag| matches!(lag, Lag::NoCommit));
+
     let topics = topics_of(partitions.keys());
     let visible = observer.allowed(Right::DescribeTopic, topics).await;
     partitions.retain(|partition, _| visible.contains(partition.topic.as_str()));
@@ -174,6 +177,7 @@ async fn look_closely(
         history: history(observer, id, &group).await,
         group,
         lag,
+        is_new,
         late,
         late_since,
         out_of_range,

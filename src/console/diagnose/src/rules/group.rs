@@ -27,6 +27,8 @@ pub(crate) struct GroupFacts {
     pub(crate) history: Vec<Event>,
     /// The lag in all partitions.
     pub(crate) lag: u64,
+    /// Whether the group is of consumers, and has not committed any offset.
+    pub(crate) is_new: bool,
     /// The partitions with unread records that are too old. Those that wait behind an open
     /// transaction are left out.
     pub(crate) late: BTreeMap<TopicPartition, Behind>,
@@ -69,13 +71,18 @@ pub(crate) struct StreamsTopics {
 }
 
 pub(crate) fn summary(facts: &GroupFacts) -> String {
-    let state = format!(
+    let mut state = format!(
         "group {} is {}, with {} and a lag of {}",
         quoted(&facts.id),
         facts.group.state,
         count(facts.group.members.len(), "member"),
         count(facts.lag, "record"),
     );
+    if facts.is_new {
+        state += "; it has no committed offset, so it began at the end of its topics, unless its \
+                  consumers set auto.offset.reset=earliest";
+    }
+
     match rebalance_cause(&facts.history) {
         Some(cause) => format!("{state}; the cause of its last rebalance: {}", cause.text),
         None => state,

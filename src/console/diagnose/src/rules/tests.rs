@@ -387,6 +387,7 @@ fn a_streams_group_whose_sources_exist_is_shown_the_sizes_of_its_topics() {
         },
         history: Vec::new(),
         lag: 0,
+        is_new: false,
         late: BTreeMap::new(),
         late_since: None,
         out_of_range: Vec::new(),
