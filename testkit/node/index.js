@@ -43,6 +43,9 @@ function flags({ topics = [], settings = {}, ...others }) {
   if (unknown) {
     throw new TypeError(`unknown option: ${unknown}`);
   }
+  if (!Array.isArray(topics)) {
+    throw new TypeError('topics must be a list, such as ["orders:6"]');
+  }
 
   return [
     ...topics.map((topic) => `--topic=${topic}`),

@@ -187,6 +187,54 @@ def test_the_addresses_are_the_only_output() -> None:
     assert broker.returncode == 0
 
 
+@pytest.mark.milena(topics={"orders": 6})
+def test_topics_may_be_a_mapping(milena_broker: Broker) -> None:
+    producer = Producer({"bootstrap.servers": milena_broker.bootstrap})
+    assert len(producer.list_topics("orders", PATIENCE_SECONDS).topics["orders"].partitions) == 6
+
+
+def test_a_group_that_read_nothing_learns_that_it_began_at_the_end(milena_broker: Broker) -> None:
+    explain = [os.environ["MILENA"], "explain", "group", "billing", "-b", milena_broker.bootstrap]
+    write(milena_broker.bootstrap, b"tea")
+    with Consumer({"bootstrap.servers": milena_broker.bootstrap, "group.id": "billing"}) as consumer:
+        consumer.subscribe(["orders"])
+        until("the assignment", lambda: consumer.poll(0.1) is None and consumer.assignment())
+        assert "began at the end" in run(explain, check=False)
+    assert "began at the end" in run(explain, check=False)
+
+    assert read_in_a_group(milena_broker.bootstrap) == b"tea"
+    assert "a lag of 0 records; the cause" in run(explain, check=False)
+
+
+@pytest.fixture
+def only_on_the_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The binary is on the PATH, and neither it nor the fixtures' sources are named by a variable."""
+    (tmp_path / "milena").symlink_to(Path(os.environ["MILENA"]).resolve())
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
+    monkeypatch.delenv("MILENA")
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path / "installed"))
+
+
+@pytest.mark.usefixtures("only_on_the_path")
+def test_pip_installs_the_fixtures_from_a_checkout(tmp_path: Path) -> None:
+    run([sys.executable, "-m", "pip", "install", "--target", tmp_path / "installed", SOURCES / "python"])
+    _, version = run(["milena", "-V"]).split()
+    assert (tmp_path / f"installed/milena_kafka-{version}.dist-info").is_dir()
+
+    (tmp_path / "test_it.py").write_text("def test_it(milena_broker): assert milena_broker.bootstrap")
+    assert "1 passed" in run([sys.executable, "-m", "pytest", "test_it.py"], cwd=tmp_path)
+
+
+@pytest.mark.usefixtures("only_on_the_path")
+def test_npm_installs_the_fixtures_from_a_checkout(tmp_path: Path) -> None:
+    script = "require('milena-kafka').startBroker().then((broker) => broker.stop())"
+    (tmp_path / "package.json").write_text(json.dumps({"scripts": {"test": f'{programs.node()} -e "{script}" && milena -V'}}))
+    run(["npm", "install", "--offline", "--no-audit", SOURCES / "node"], cwd=tmp_path)
+
+    version = json.loads((SOURCES / "node/package.json").read_text())["version"]
+    assert f"milena {version}" in run(["npm", "test"], cwd=tmp_path)
+
+
 def test_the_package_for_node() -> None:
     run([programs.node(), TESTS / "servers.test.mjs"])
 

@@ -14,11 +14,16 @@ from ._process import MilenaError, Server
 
 
 class Broker(Server):
-    """One broker. `topics` exist from the start, as `NAME` or `NAME:PARTITIONS`. `settings` have Kafka's keys."""
+    """One broker. `topics` exist from the start: `["orders:6"]` or `{"orders": 6}`. `settings` have Kafka's keys."""
 
     _COMMAND: Sequence[str] = ("test-broker",)
 
-    def __init__(self, *, topics: Sequence[str] = (), settings: Mapping[str, str | float] | None = None) -> None:
+    def __init__(
+        self,
+        *,
+        topics: Sequence[str] | Mapping[str, int] = (),
+        settings: Mapping[str, str | float] | None = None,
+    ) -> None:
         super().__init__("milena", [*self._COMMAND, *_flags(topics, settings)])
 
 
@@ -59,7 +64,7 @@ class Cluster(Server):
         *,
         nodes: int = 3,
         seed: int = 1,
-        topics: Sequence[str] = (),
+        topics: Sequence[str] | Mapping[str, int] = (),
         settings: Mapping[str, str | float] | None = None,
     ) -> None:
         command = ["serve", "--for-tests", f"--nodes={nodes}", f"--seed={seed}"]
@@ -95,10 +100,12 @@ class Cluster(Server):
         return json.loads(text) if is_json else text
 
 
-def _flags(topics: Sequence[str], settings: Mapping[str, str | float] | None) -> list[str]:
+def _flags(topics: Sequence[str] | Mapping[str, int], settings: Mapping[str, str | float] | None) -> list[str]:
     # A string is a sequence too, and would give a topic for each letter.
     if isinstance(topics, str):
         raise TypeError(f"topics must be a list, such as [{topics!r}]")
+    if isinstance(topics, Mapping):
+        topics = [f"{name}:{partitions}" for name, partitions in topics.items()]
 
     flags = [f"--topic={topic}" for topic in topics]
     for key, value in (settings or {}).items():
