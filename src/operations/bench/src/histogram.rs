@@ -6,6 +6,7 @@ use std::time::Duration;
 /// Each doubling of the latency has 2^7 buckets, so a percentile is less than 1 % too high.
 const PRECISION_BITS: u32 = 7;
 
+/// Latencies, counted in buckets.
 #[derive(Clone, Default)]
 pub struct Histogram {
     buckets: Vec<u64>,
@@ -27,6 +28,7 @@ impl Histogram {
         self.max = self.max.max(latency);
     }
 
+    /// Whether nothing was counted.
     pub fn is_empty(&self) -> bool {
         self.count == 0
     }

@@ -24,6 +24,7 @@ mod writer;
 pub use batches::BatchLimit;
 pub use benchmark::Benchmark;
 pub use conduct::Controls;
+pub use histogram::Histogram;
 pub use options::{Options, ReadBack};
 pub use plot::plot;
 pub use report::Report;

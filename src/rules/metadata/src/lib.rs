@@ -43,7 +43,7 @@ mod image;
 mod log_ends;
 mod mutation_quota;
 mod permissions;
-mod placement;
+pub mod placement;
 mod quorum;
 mod requester;
 mod requests;

@@ -13,9 +13,12 @@ use crate::image::Broker;
 
 /// A broker that can get new replicas.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Usable {
+pub struct Usable {
+    /// Its node id.
     pub id: NodeId,
+    /// Its `broker.rack`.
     pub rack: Option<String>,
+    /// Whether it is down, and so is chosen last.
     pub fenced: bool,
 }
 
@@ -171,7 +174,7 @@ impl Racks {
 }
 
 /// The replicas of each of `partitions` new partitions, preferred leader first.
-pub(crate) fn place(
+pub fn place(
     brokers: &[Usable],
     partitions: usize,
     replicas: usize,

@@ -70,7 +70,7 @@ fn first_builds(crates: &[Crate]) -> [FirstBuild; 3] {
         FirstBuild {
             command: "cargo milena",
             selection: format!("{broker} --edges no-dev"),
-            package_count: 327,
+            package_count: 328,
             unneeded: &["apache-avro", "milena-sql", "milena-streams-core"],
         },
         FirstBuild {
