@@ -7,7 +7,7 @@ use milena_runtime::BoxFuture;
 use milena_tiering::{METADATA_TOPIC, Record, metadata_partition};
 use milena_types::{ErrorCode, Offset, PartitionIndex, TopicIdPartition, TopicName};
 
-use crate::Problem;
+use crate::TieredError;
 
 /// Passes the committed records to `apply`, in order for each tiered partition. With `only`, it
 /// reads just those partitions of the metadata topic that hold the records of `only`.
@@ -15,14 +15,14 @@ pub fn replay<'a>(
     client: &'a Client,
     only: Option<&'a [TopicIdPartition]>,
     apply: &'a mut (dyn FnMut(Record) + Send),
-) -> BoxFuture<'a, Result<(), Problem>> {
+) -> BoxFuture<'a, Result<(), TieredError>> {
     Box::pin(async move {
         let topic = TopicName::new(METADATA_TOPIC).expect("a valid name");
         let cluster = match client.describe_topics(std::slice::from_ref(&topic)).await {
             Ok(cluster) => cluster,
             // Brokers create it when a topic is first tiered.
             Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => return Ok(()),
-            Err(error) => return Err(error.to_string()),
+            Err(error) => return Err(error.into()),
         };
 
         let described = cluster.topics.get(&topic);
@@ -48,21 +48,25 @@ async fn replay_partition(
     topic: &TopicName,
     partition: PartitionIndex,
     apply: &mut (dyn FnMut(Record) + Send),
-) -> Result<(), Problem> {
+) -> Result<(), TieredError> {
     let isolation = Isolation::ReadUncommitted;
     let end = client.list_offsets(topic, partition, OffsetSpec::Latest, isolation);
-    let end = end.await.map_err(|error| error.to_string())?.offset;
+    let end = end.await?.offset;
 
     let options = FetchOptions::default();
     let mut next = Offset::ZERO;
     while next < end {
-        let fetched = client.fetch(topic, partition, next, &options).await;
-        let fetched = fetched.map_err(|error| error.to_string())?;
+        let fetched = client.fetch(topic, partition, next, &options).await?;
 
         for record in fetched.records {
             let offset = record.offset;
-            let decoded = Record::decode(record.value.unwrap_or_default())
-                .map_err(|error| format!("{topic}-{partition} at offset {offset}: {error}"))?;
+            let decoded = Record::decode(record.value.unwrap_or_default()).map_err(|error| {
+                TieredError::BadRecord {
+                    partition,
+                    offset,
+                    error,
+                }
+            })?;
             apply(decoded);
         }
         next = fetched.next_offset;

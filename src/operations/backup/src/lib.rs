@@ -21,12 +21,11 @@ pub mod restore;
 pub mod restorer;
 mod settings;
 mod suspects;
+mod tiered_error;
 mod verification;
 pub mod writer;
 
 pub use archive::Archive;
 pub use error::Error;
+pub use tiered_error::TieredError;
 pub use verification::{Verification, verify};
-
-/// An error message for the user.
-pub type Problem = String;

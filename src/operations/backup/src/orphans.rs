@@ -23,7 +23,7 @@ use milena_tier::{ObjectKind, SegmentKey};
 use milena_tiering::{Catalogue, Record};
 use milena_types::{Timestamp, TopicId, TopicIdPartition, TopicName, Uuid};
 
-use crate::{Problem, catalogues};
+use crate::{TieredError, catalogues};
 
 /// Which of the objects that nothing refers to count as orphans.
 #[derive(Clone, Copy)]
@@ -64,13 +64,12 @@ impl Survey {
         client: &'a Client,
         store: &'a dyn ObjectStore,
         policy: Policy,
-    ) -> BoxFuture<'a, Result<Survey, Problem>> {
+    ) -> BoxFuture<'a, Result<Survey, TieredError>> {
         Box::pin(async move {
             // The order matters. A broker records a segment before it uploads it, so the metadata
             // that is read afterwards knows every object of the listing.
-            let mut objects = store.list("").await.map_err(|error| error.to_string())?;
-            let unfinished = store.list_unfinished("").await;
-            objects.extend(unfinished.map_err(|error| error.to_string())?);
+            let mut objects = store.list("").await?;
+            objects.extend(store.list_unfinished("").await?);
             objects.retain(|object| !milena_tier::is_own_file(&object.key));
             let references = References::read(client).await?;
 
@@ -92,7 +91,7 @@ impl Survey {
     }
 
     /// Removes the orphans from the store that was surveyed. Stops at the first error.
-    pub async fn delete_orphans(mut self, store: &dyn ObjectStore) -> Result<(), Problem> {
+    pub async fn delete_orphans(mut self, store: &dyn ObjectStore) -> Result<(), TieredError> {
         // Manifests go first: a restore takes every segment that has one for complete.
         self.orphans.sort_by_key(|object| {
             let kind = SegmentKey::parse(&object.key).map(|(_, kind)| kind);
@@ -105,7 +104,10 @@ impl Survey {
                 object.key
             );
             let deleted = store.delete(&object.key).await;
-            deleted.map_err(|error| format!("deleting {}: {error}", object.key))?;
+            deleted.map_err(|error| TieredError::NotDeleted {
+                key: object.key.clone(),
+                error,
+            })?;
         }
 
         Ok(())
@@ -144,16 +146,14 @@ struct References {
 }
 
 impl References {
-    async fn read(client: &Client) -> Result<References, Problem> {
+    async fn read(client: &Client) -> Result<References, TieredError> {
         let mut references = References::default();
-        let cluster = client.list_topics().await;
-        let topics = cluster.map_err(|error| error.to_string())?.topics;
+        let topics = client.list_topics().await?.topics;
         references.topics = topics.values().map(|topic| topic.id).collect();
 
         // A topic that is being restored has no records yet that name its source.
         let names: Vec<TopicName> = topics.into_keys().collect();
-        let settings = client.topic_settings(&names, &[RESTORE_FROM]).await;
-        let settings = settings.map_err(|error| error.to_string())?;
+        let settings = client.topic_settings(&names, &[RESTORE_FROM]).await?;
         for setting in settings.into_values().flatten() {
             if let Some(Ok(source)) = setting.value.as_deref().map(str::parse::<RestoreSource>) {
                 references.sources.insert(source.id);

@@ -13,7 +13,7 @@ use milena_tier::{Restorable, SegmentKey, TierError, restorable};
 use milena_tiering::Source;
 use milena_types::{Offset, PartitionIndex, TopicName, TopicPartition};
 
-use crate::Problem;
+use crate::TieredError;
 
 /// The time between two looks at the leaders.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -53,9 +53,8 @@ struct Survey {
 }
 
 /// The topics that have a directory in the store.
-pub async fn stored_topics(store: &dyn ObjectStore) -> Result<Vec<RestoreSource>, Problem> {
-    let directories = store.directories("").await;
-    let directories = directories.map_err(|error| error.to_string())?;
+pub async fn stored_topics(store: &dyn ObjectStore) -> Result<Vec<RestoreSource>, TieredError> {
+    let directories = store.directories("").await?;
     let topics = directories.iter().filter_map(|name| name.parse().ok());
     Ok(topics.collect())
 }
@@ -66,7 +65,7 @@ impl Plan {
         store: &'a dyn ObjectStore,
         source: &'a RestoreSource,
         options: TopicOptions,
-    ) -> BoxFuture<'a, Result<Plan, Problem>> {
+    ) -> BoxFuture<'a, Result<Plan, TieredError>> {
         Box::pin(async move {
             let survey = survey(store, source).await?;
             let topic = options.new_topic(source, &survey)?;
@@ -79,8 +78,8 @@ impl Plan {
     }
 
     /// The name of the new topic, if it is valid.
-    pub fn name(&self) -> Result<TopicName, Problem> {
-        TopicName::new(&self.topic.name).map_err(|error| error.to_string())
+    pub fn name(&self) -> Result<TopicName, TieredError> {
+        Ok(TopicName::new(&self.topic.name)?)
     }
 
     /// The partitions that have complete segments.
@@ -122,24 +121,23 @@ impl Plan {
     pub fn create_topic<'a>(
         &'a self,
         client: &'a Client,
-    ) -> BoxFuture<'a, Result<Restoring<'a>, Problem>> {
+    ) -> BoxFuture<'a, Result<Restoring<'a>, TieredError>> {
         Box::pin(async move {
             let name = self.name()?;
 
-            let cluster = client.list_topics().await;
-            let topics = cluster.map_err(|error| error.to_string())?.topics;
+            let topics = client.list_topics().await?.topics;
             if topics.values().any(|topic| topic.id == self.source.id) {
-                return Err(format!(
-                    "{} still exists in this cluster, and its retention would delete the objects",
-                    self.source.topic
-                ));
+                return Err(TieredError::StillExists(self.source.topic.clone()));
             }
 
             let results = client
                 .create_topics(std::slice::from_ref(&self.topic))
                 .await;
-            for created in results.map_err(|error| error.to_string())? {
-                created.result.map_err(|error| format!("{name}: {error}"))?;
+            for created in results? {
+                created.result.map_err(|error| TieredError::NotCreated {
+                    topic: name.clone(),
+                    error: Box::new(error),
+                })?;
             }
 
             Ok(Restoring {
@@ -207,16 +205,19 @@ impl Restoring<'_> {
 }
 
 impl TopicOptions {
-    fn new_topic(self, source: &RestoreSource, found: &Survey) -> Result<NewTopic, Problem> {
+    fn new_topic(self, source: &RestoreSource, found: &Survey) -> Result<NewTopic, TieredError> {
         let last = found.last_bases.keys().next_back();
         let Some(last) = last.filter(|_| !found.restorable.is_empty()) else {
-            return Err(format!("the store has no complete segment of {source}"));
+            return Err(TieredError::NoSegment(source.clone()));
         };
 
         let needed = last.get().saturating_add(1);
         let partitions = self.partitions.unwrap_or(needed);
         if partitions < needed {
-            return Err(format!("{source} has at least {needed} partitions"));
+            return Err(TieredError::TooFewPartitions {
+                stored: source.clone(),
+                needed,
+            });
         }
 
         // The store does not know the topic's retention, and the brokers' might drop old records.
@@ -236,10 +237,10 @@ impl TopicOptions {
     }
 }
 
-async fn survey(store: &dyn ObjectStore, source: &RestoreSource) -> Result<Survey, Problem> {
+async fn survey(store: &dyn ObjectStore, source: &RestoreSource) -> Result<Survey, TieredError> {
     let mut survey = Survey::default();
     let objects = store.list(&source.to_string()).await;
-    for object in objects.map_err(|error| error.to_string())? {
+    for object in objects? {
         if let Some((key, _)) = SegmentKey::parse(&object.key) {
             let last_base = survey.last_bases.entry(key.partition).or_default();
             *last_base = key.start.max(*last_base);
@@ -252,16 +253,16 @@ async fn survey(store: &dyn ObjectStore, source: &RestoreSource) -> Result<Surve
     };
     for &partition in survey.last_bases.keys() {
         let found = restorable(store, &source, partition, None).await;
-        if let Some(found) = found.map_err(|error| explain(&error))? {
+        if let Some(found) = found.map_err(classify)? {
             survey.restorable.insert(partition, found);
         }
     }
     Ok(survey)
 }
 
-fn explain(error: &TierError) -> Problem {
+fn classify(error: TierError) -> TieredError {
     if matches!(error, TierError::Damaged { .. }) || error.is_not_found() {
-        return format!("{error}; to restore without this segment, move its .rsm-manifest away");
+        return TieredError::DamagedSegment(error);
     }
-    error.to_string()
+    TieredError::Tier(error)
 }

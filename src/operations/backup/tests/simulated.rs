@@ -48,7 +48,10 @@ fn another_cluster_restores_a_topic_and_keeps_its_objects() {
             };
             let plan = Plan::make(&*store, &sources[0], options).await.unwrap();
             let refusal = plan.create_topic(&old).await.err().unwrap();
-            assert!(refusal.contains("still exists"), "{refusal}");
+            assert!(
+                matches!(refusal, milena_backup::TieredError::StillExists(_)),
+                "{refusal}"
+            );
 
             let restoring = plan.create_topic(&new).await.unwrap();
             restoring.until_adopted().await;
