@@ -54,10 +54,12 @@ pub(crate) fn examine(
                 }
                 return;
             }
-            Err(error) => error.to_string(),
+            Err(error) => error,
         };
 
-        survey.refused.add(node, without_made_up_origin(&refusal));
+        survey
+            .refused
+            .add(node, without_made_up_origin(&refusal.to_string()));
         if !take_out(&mut settings, &refusal) {
             break;
         }
@@ -105,11 +107,12 @@ fn examine_logins(survey: &mut Survey, node: Option<&str>, config: &ServerConfig
 }
 
 /// Takes out the setting that `refusal` is about. Returns false if it is about no single one.
-fn take_out(settings: &mut Vec<Setting>, refusal: &str) -> bool {
+fn take_out(settings: &mut Vec<Setting>, refusal: &ConfigError) -> bool {
+    // All defaults have the same origin. Only that of the mechanisms is here, and is replaced once.
     let is_refused = |setting: &Setting| {
-        let has_own_origin = setting.origin != Origin::Default;
-        refusal.starts_with(&format!("{}: ", setting.origin))
-            && (has_own_origin || refusal.contains(&setting.key))
+        let is_replaced =
+            setting.origin == Origin::Default && setting.value == SUPPORTED_MECHANISMS;
+        refusal.origin() == Some(&setting.origin) && !is_replaced
     };
     let Some(index) = settings.iter().position(is_refused) else {
         return false;

@@ -172,7 +172,8 @@ impl ServerConfig {
         };
 
         let mut sentences = Vec::new();
-        for &name in &changed {
+        let mut others = Vec::new();
+        for name in changed {
             let reason = match dynamic_key(name) {
                 None if broker_key(name).is_some() => "it cannot change while the broker runs",
                 // The notes of the commands that throttle moves are not meant for brokers.
@@ -182,7 +183,10 @@ impl ServerConfig {
                     "Milena has no use for it"
                 }
                 Some(_) if !network.uses(name) => "no listener has its protocol",
-                Some(_) => continue,
+                Some(_) => {
+                    others.push(name);
+                    continue;
+                }
             };
             sentences.push(format!(
                 "{}: `{name}` has no effect, as {reason}",
@@ -191,21 +195,18 @@ impl ServerConfig {
         }
 
         // The keys of single listeners get the warnings that they would get in the file.
-        let mut warnings = Vec::new();
-        crate::ConnectionsConfig::warn_of_unused(&settings, &network, &mut warnings);
-        if let Ok(config) = self.with_listeners_of(now)
-            && let Err(unused) = config
-                .security
-                .check_unused(&settings, &network, &mut warnings)
-        {
-            warnings.push(unused.to_string());
+        let mut unused = crate::ConnectionsConfig::unused(&settings, &network);
+        if let Ok(config) = self.with_listeners_of(now) {
+            unused.extend(crate::security::unused::find(
+                &config.security,
+                &settings,
+                &network,
+            ));
         }
 
-        for name in changed {
-            let quoted = format!("`{name}`");
-            if !sentences.iter().any(|sentence| sentence.contains(&quoted)) {
-                let warning = warnings.iter().find(|warning| warning.contains(&quoted));
-                sentences.extend(warning.cloned());
+        for name in others {
+            if let Some(setting) = unused.iter().find(|setting| setting.name == name) {
+                sentences.push(setting.warning());
             }
         }
         sentences

@@ -80,3 +80,34 @@ pub enum ConfigError {
     #[error("{0}")]
     Contradiction(String),
 }
+
+impl ConfigError {
+    /// Where the wrong value was set, if the error is about a single one.
+    pub fn origin(&self) -> Option<&Origin> {
+        match self {
+            ConfigError::Syntax { origin, .. }
+            | ConfigError::UnknownKey { origin, .. }
+            | ConfigError::Variable { origin, .. }
+            | ConfigError::Provider { origin, .. }
+            | ConfigError::Invalid { origin, .. } => Some(origin),
+            ConfigError::Contradiction(_) => None,
+        }
+    }
+}
+
+/// A setting without effect.
+pub(crate) struct Unused {
+    pub(crate) name: String,
+    pub(crate) origin: Origin,
+    pub(crate) reason: String,
+    pub(crate) loses_protection: bool,
+}
+
+impl Unused {
+    pub(crate) fn warning(&self) -> String {
+        format!(
+            "{}: `{}` has no effect, as {}",
+            self.origin, self.name, self.reason
+        )
+    }
+}

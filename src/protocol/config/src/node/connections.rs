@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::error::Unused;
 use crate::network::Network;
 use crate::settings::{int, size};
 use crate::{Key, Settings, Value, keys};
@@ -65,21 +66,22 @@ impl ConnectionsConfig {
         config
     }
 
-    /// Adds a warning for each limit of a listener that this node does not have.
-    pub(crate) fn warn_of_unused(
-        settings: &Settings,
-        network: &Network,
-        warnings: &mut Vec<String>,
-    ) {
+    /// The limits of listeners that this node does not have.
+    pub(crate) fn unused(settings: &Settings, network: &Network) -> Vec<Unused> {
+        let mut unused = Vec::new();
         for (name, _, origin) in settings.of_listeners() {
             if let Some((listener, _)) = limit_of_listener(name)
                 && !network.listens_at(&listener)
             {
-                warnings.push(format!(
-                    "{origin}: `{name}` has no effect, as `listeners` has no {listener}"
-                ));
+                unused.push(Unused {
+                    name: name.to_owned(),
+                    origin: origin.clone(),
+                    reason: format!("`listeners` has no {listener}"),
+                    loses_protection: false,
+                });
             }
         }
+        unused
     }
 
     /// The most connections of `listener`: its own limit, or `max.connections`.

@@ -251,7 +251,9 @@ impl ServerConfig {
         network.advertise_broker_wildcards(&settings, quorum.is_own, &mut warnings)?;
         check_early_start(&settings, &network)?;
 
-        ConnectionsConfig::warn_of_unused(&settings, &network, &mut warnings);
+        for unused in ConnectionsConfig::unused(&settings, &network) {
+            warnings.push(unused.warning());
+        }
         let security = SecurityConfig::new(&settings, &network, &mut warnings)?;
         let log_dirs = log_dirs(&settings);
         let socket_request_max_bytes = size(&settings, "socket.request.max.bytes");

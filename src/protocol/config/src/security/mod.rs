@@ -7,7 +7,7 @@ mod sasl;
 mod secret;
 mod source;
 mod tls;
-mod unused;
+pub(crate) mod unused;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -4,6 +4,7 @@
 use super::sasl::MECHANISMS;
 use super::source::Source;
 use super::{ClientAuth, ListenerSecuritySettings, SecurityConfig};
+use crate::error::Unused;
 use crate::network::Network;
 use crate::{ConfigError, InvalidConfig, Origin, SecurityProtocol, Settings, keys};
 
@@ -20,6 +21,29 @@ pub(super) fn check(
     network: &Network,
     warnings: &mut Vec<String>,
 ) -> Result<(), ConfigError> {
+    for unused in find(config, settings, network) {
+        if unused.loses_protection {
+            let Unused {
+                name,
+                origin,
+                reason,
+                ..
+            } = unused;
+            let sentence =
+                format!("`{name}` would have no effect, as {reason}; correct or remove it");
+            return Err(ConfigError::Invalid {
+                origin,
+                invalid: InvalidConfig::Conflict(sentence),
+            });
+        }
+
+        warnings.push(unused.warning());
+    }
+    Ok(())
+}
+
+/// The security keys without effect.
+pub(crate) fn find(config: &SecurityConfig, settings: &Settings, network: &Network) -> Vec<Unused> {
     let node = Node {
         config,
         settings,
@@ -29,34 +53,7 @@ pub(super) fn check(
     for (name, value, origin) in settings.of_listeners() {
         unused.extend(node.unused_listener_key(name, value, origin));
     }
-
-    for Unused {
-        name,
-        origin,
-        reason,
-        loses_protection,
-    } in unused
-    {
-        if loses_protection {
-            let sentence =
-                format!("`{name}` would have no effect, as {reason}; correct or remove it");
-            return Err(ConfigError::Invalid {
-                origin,
-                invalid: InvalidConfig::Conflict(sentence),
-            });
-        }
-
-        warnings.push(format!("{origin}: `{name}` has no effect, as {reason}"));
-    }
-    Ok(())
-}
-
-/// A setting without effect.
-struct Unused {
-    name: String,
-    origin: Origin,
-    reason: String,
-    loses_protection: bool,
+    unused
 }
 
 struct Node<'a> {
