@@ -7,6 +7,7 @@ pub mod decimal;
 pub mod encoding;
 pub mod float;
 pub mod json;
+pub mod logical;
 pub mod pattern;
 pub mod secret;
 pub mod uri;

@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use milena_text::date::TimeType;
+use milena_text::logical::Logical;
+
 use crate::Value;
 
 /// Bytes: an unscaled big-endian integer in two's complement. The parameter `scale` counts the
@@ -153,26 +156,20 @@ impl Schema {
 
     /// How many units of a timestamp make a second. `None` for other types.
     pub fn timestamp_units(&self) -> Option<i64> {
-        match self.name.as_deref()? {
-            TIMESTAMP | "io.debezium.time.Timestamp" | "avro:local-timestamp-millis" => Some(1000),
-            "io.debezium.time.MicroTimestamp"
-            | "avro:timestamp-micros"
-            | "avro:local-timestamp-micros" => Some(1_000_000),
-            "io.debezium.time.NanoTimestamp"
-            | "avro:timestamp-nanos"
-            | "avro:local-timestamp-nanos" => Some(1_000_000_000),
-            _ => None,
-        }
+        self.time_type()
+            .filter(|time| !time.is_time_of_day)?
+            .units_per_second()
     }
 
     /// How many units of a time of day make a second. `None` for other types.
     pub fn time_units(&self) -> Option<i64> {
-        match self.name.as_deref()? {
-            TIME | "io.debezium.time.Time" => Some(1000),
-            "io.debezium.time.MicroTime" | "avro:time-micros" => Some(1_000_000),
-            "io.debezium.time.NanoTime" => Some(1_000_000_000),
-            _ => None,
-        }
+        self.time_type()
+            .filter(|time| time.is_time_of_day)?
+            .units_per_second()
+    }
+
+    fn time_type(&self) -> Option<TimeType> {
+        Logical::named(self.name.as_deref()?)?.time_type()
     }
 
     /// The name to serialise. Confluent's converter gives a plain number for a time of Avro that
@@ -185,7 +182,7 @@ impl Schema {
 
     /// Whether the values count days since 1970, as the dates of Connect and Debezium do.
     pub fn is_date(&self) -> bool {
-        matches!(self.name.as_deref(), Some(DATE | "io.debezium.time.Date"))
+        self.time_type() == Some(TimeType::DATE)
     }
 
     /// The position of a field in [`Value::Struct`].

@@ -3,11 +3,11 @@
 use std::fmt::{Display, Write};
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use milena_text::date::TimeType;
 use milena_text::json::Json;
 
 use crate::MAX_DECODED_BYTES;
 use crate::error::{Error, Result, excerpt, refuse};
-use crate::time_type::TimeType;
 
 /// The member that holds, in base64, what cannot be decoded. No field can have this name.
 pub(crate) const BYTES_KEY: &str = "@bytes";

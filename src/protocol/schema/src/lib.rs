@@ -27,7 +27,6 @@ mod schema;
 mod settings;
 #[cfg(test)]
 mod tests;
-mod time_type;
 pub mod varint;
 
 #[cfg(feature = "avro-serde")]

@@ -6,7 +6,11 @@
 mod calendar;
 pub mod iso;
 pub mod letters;
+mod moment;
 mod simple_format;
+mod time_type;
 
 pub use calendar::{Calendar, DAY_MS, weekday};
+pub use moment::Moment;
 pub use simple_format::DatePattern;
+pub use time_type::TimeType;

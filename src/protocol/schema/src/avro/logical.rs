@@ -1,40 +1,22 @@
 //! Logical types: the unit of a time, and the bytes of a decimal.
 
+use milena_text::date::TimeType;
 use milena_text::decimal::{Decimal, MAX_PRECISION, Rounding};
+use milena_text::logical::{Logical, avro_time};
 
 use super::model::{Kind, Type};
 use crate::MAX_DECODED_BYTES;
-use crate::time_type::{DAY, MICROSECOND, MILLISECOND, TimeType};
 
 /// Longer decimals are shown as bytes, because conversion takes quadratic time.
 const MAX_DECIMAL_BYTES: usize = 512;
 
 impl Type {
-    /// What an `int` or a `long` counts, by its logical type or by the name that Debezium gives it.
+    /// What an `int` or a `long` counts, by its logical type or by its name in Connect.
     pub fn time_type(&self) -> Option<TimeType> {
-        let name = match self.logical_type() {
-            Some(name) => name,
-            None => self
-                .text("connect.name")?
-                .strip_prefix("io.debezium.time.")?,
-        };
-
-        let (is_time_of_day, unit_nanos) = match name {
-            "date" | "Date" => (false, DAY),
-            "time-millis" | "Time" => (true, MILLISECOND),
-            "time-micros" | "MicroTime" => (true, MICROSECOND),
-            "NanoTime" => (true, 1),
-            "timestamp-millis" | "local-timestamp-millis" | "Timestamp" => (false, MILLISECOND),
-            "timestamp-micros" | "local-timestamp-micros" | "MicroTimestamp" => {
-                (false, MICROSECOND)
-            }
-            "timestamp-nanos" | "local-timestamp-nanos" | "NanoTimestamp" => (false, 1),
-            _ => return None,
-        };
-        Some(TimeType {
-            is_time_of_day,
-            unit_nanos,
-        })
+        match self.logical_type() {
+            Some(name) => avro_time(name),
+            None => Logical::named(self.text("connect.name")?)?.time_type(),
+        }
     }
 
     /// The number in the bytes of a decimal.

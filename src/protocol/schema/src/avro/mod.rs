@@ -29,11 +29,11 @@ mod readings;
 mod resolve;
 mod validate;
 
-pub use crate::time_type::TimeType;
 #[cfg(feature = "avro-serde")]
 pub use codec::AvroCodec;
 pub(crate) use compatibility::AvroRules;
 pub use input::{Input, Malformed};
+pub use milena_text::date::TimeType;
 pub use model::{Avro, Field, Kind, Type, TypeId};
 pub use output::{put_block, put_bytes, put_long};
 pub(crate) use print::Style;
