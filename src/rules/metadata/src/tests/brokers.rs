@@ -5,7 +5,6 @@ use milena_types::LeaderEpoch;
 use milena_wire::messages::assign_replicas_to_dirs_request::{
     AssignReplicasToDirsRequest, DirectoryData, PartitionData, TopicData,
 };
-use milena_wire::messages::unregister_broker_record::UnregisterBrokerRecord;
 
 use super::*;
 use crate::directory;
@@ -710,20 +709,13 @@ fn a_replica_on_a_missing_disk_stays_eligible() {
     );
 }
 
-/// Apache Kafka leaves an unregistered broker in the ELR, and Milena may take over its log.
 #[test]
-fn a_broker_that_kafka_unregistered_returns_without_its_eligibility() {
+fn an_unregistered_broker_returns_without_its_eligibility() {
     let mut world = World::new();
-    let broker_epoch = world.start(1);
+    world.start(1);
     world.create(vec![assigned("t", &[(0, &[1])])]);
     world.pass(2 * SESSION);
-    world.commit(vec![MetadataRecord::UnregisterBroker(
-        UnregisterBrokerRecord {
-            broker_id: 1,
-            broker_epoch,
-            ..Default::default()
-        },
-    )]);
+    assert_eq!(world.unregister(1), 0);
     assert_eq!(world.partition("t", 0).elr, [NodeId(1)]);
 
     let crashed = world.registration(1, -1);
@@ -732,7 +724,7 @@ fn a_broker_that_kafka_unregistered_returns_without_its_eligibility() {
 }
 
 #[test]
-fn an_unregistered_replica_is_not_eligible() {
+fn unregistering_the_only_eligible_broker_elects_no_other() {
     let mut world = World::new();
     for broker in 1..=2 {
         world.start(broker);
@@ -758,10 +750,10 @@ fn an_unregistered_replica_is_not_eligible() {
         "only 2 surely has all records"
     );
     assert_eq!(world.unregister(2), 0);
-    assert_eq!(world.partition("t", 0).elr, [], "2 will not return");
+    world.beat(world.heartbeat(1));
+    assert_eq!(world.partition("t", 0).leader, None);
 
-    let beat = world.heartbeat(1);
-    world.beat(beat);
+    assert_eq!(world.elect_code(1, "t", 0), 0);
     let partition = world.partition("t", 0);
     assert_eq!(
         (partition.leader, is_recovering(partition)),

@@ -113,29 +113,36 @@ fn an_operator_ends_the_wait_with_an_election_or_by_giving_up_the_others() {
     world.start_reporting(2, -1);
     assert_eq!(world.elect_code(1, "t", 0), 0);
     assert_eq!(world.partition("t", 0).leader, Some(NodeId(2)));
+    assert!(is_recovering(world.partition("t", 0)), "it is unclean");
 
     let mut world = World::after_a_crash();
     world.start_reporting(2, -1);
     world.unregister(1);
-    assert_eq!(world.partition("t", 0).leader, None);
+    assert_eq!(world.report_end(2, (0, 100)), None);
     world.unregister(3);
-    assert_eq!(world.partition("t", 0).leader, Some(NodeId(2)));
+    assert_eq!(world.report_end(2, (0, 100)), Some(2));
 }
 
 #[test]
-fn a_move_is_not_cancelled_in_favour_of_an_unconfirmed_replica() {
-    let mut world = World::new();
-    for broker in 1..=3 {
-        world.start_reporting(broker, -1);
-    }
-    world.create(vec![assigned("t", &[(0, &[1])])]);
-    assert_eq!(world.reassign("t", 0, Some(&[2, 3]), true).0, 0);
-    assert_eq!(world.set_isr("t", &[1, 2]), 0);
+fn a_move_is_not_cancelled_in_favour_of_an_unconfirmed_or_unregistered_replica() {
+    for is_unregistered in [false, true] {
+        let mut world = World::new();
+        for broker in 1..=3 {
+            world.start_reporting(broker, -1);
+        }
+        world.create(vec![assigned("t", &[(0, &[1])])]);
+        assert_eq!(world.reassign("t", 0, Some(&[2, 3]), true).0, 0);
+        assert_eq!(world.set_isr("t", &[1, 2]), 0);
 
-    world.pass(2 * SESSION);
-    world.start_reporting(1, -1);
-    let (code, _) = world.reassign("t", 0, None, true);
-    assert_eq!(code, ErrorCode::InvalidReplicaAssignment.code());
+        world.pass(2 * SESSION);
+        if is_unregistered {
+            world.unregister(1);
+        } else {
+            world.start_reporting(1, -1);
+        }
+        let (code, _) = world.reassign("t", 0, None, true);
+        assert_eq!(code, ErrorCode::InvalidReplicaAssignment.code());
+    }
 }
 
 #[test]

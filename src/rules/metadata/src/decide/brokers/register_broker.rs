@@ -136,8 +136,13 @@ fn end_previous_incarnation(
         return partition_changes(image, settings, Event::Inactive(&[broker]));
     }
     let Some(existing) = existing else {
-        // A controller of Apache Kafka may have unregistered the broker, and left it in the ELR.
-        return partition_changes(image, settings, Event::Unregistered(broker));
+        // A broker that was unregistered may still be in the ELR.
+        let nothing = Retained {
+            directories: &[],
+            records: Records::Unknown,
+            reports_log_ends: false,
+        };
+        return partition_changes(image, settings, Event::Restarted(broker, nothing));
     };
 
     let records = if existing.epoch.get() == request.previous_broker_epoch {

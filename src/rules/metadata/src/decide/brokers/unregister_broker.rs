@@ -1,5 +1,5 @@
 //! UnregisterBroker (KIP-746): removes a broker that will not return. It must not stay a leader or
-//! in an ISR.
+//! in an ISR. It stays in the ELR, as in Kafka: an empty ELR would allow an unclean election.
 
 use milena_probe::sometimes;
 use milena_types::{ErrorCode, NodeId};
@@ -34,7 +34,7 @@ pub(crate) fn unregister_broker(
 
     sometimes!("a broker was unregistered");
     let mut decision = Decision::nothing();
-    decision.records = partition_changes(image, settings, Event::Unregistered(id));
+    decision.records = partition_changes(image, settings, Event::Inactive(&[id]));
     decision.note(format!(
         "broker {id} is unregistered; {} partitions change",
         decision.records.len()

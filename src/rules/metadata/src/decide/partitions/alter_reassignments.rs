@@ -193,6 +193,7 @@ fn cancel(
     let unconfirmed = partition.unconfirmed();
     let has_all_records = replica_ids
         .iter()
+        .filter(|replica| image.broker(**replica).is_some())
         .any(|replica| partition.elr.contains(replica) && !unconfirmed.contains(replica));
     let can_elect_uncleanly = allows_unclean && replica_ids.iter().any(may_lead);
     if isr.is_empty() && !has_all_records && !can_elect_uncleanly {

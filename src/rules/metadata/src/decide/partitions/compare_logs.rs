@@ -133,7 +133,7 @@ impl LogComparison {
     }
 }
 
-/// Whether the broker of `replica` has reported that it cannot use the log.
+/// Whether the broker of `replica` has reported that it cannot use the log, or is unregistered.
 fn is_damaged(image: &Image, partition: &Partition, replica: NodeId) -> bool {
     let (Some(reported), Some(broker)) = (partition.directory_of(replica), image.broker(replica))
     else {

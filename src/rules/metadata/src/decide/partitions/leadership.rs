@@ -15,17 +15,15 @@ use crate::settings::Settings;
 /// An event that changes the partitions of brokers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Event<'a> {
-    /// These brokers are fenced or shut down: they leave their ISRs and lead nothing. All of them
-    /// are handled together, because a broker that left alone would not be eligible for partitions
-    /// that the remaining ones could continue without it.
+    /// These brokers are fenced, shut down or unregistered: they leave their ISRs and lead nothing.
+    /// All of them are handled together, because a broker that left alone would not be eligible for
+    /// partitions that the remaining ones could continue without it.
     Inactive(&'a [NodeId]),
     /// A broker is unfenced: it may become the leader of partitions without one.
     Unfenced(NodeId),
     /// Another incarnation of a broker registered. The broker leaves its ISRs. It stays in the ELR
     /// only if it still has all records that it acknowledged (KIP-966).
     Restarted(NodeId, Retained<'a>),
-    /// A broker is unregistered. It will not return, so it leaves ISR and ELR.
-    Unregistered(NodeId),
     /// A log directory of a broker failed: its replicas there leave their ISRs (KIP-858).
     DirectoryFailed(NodeId, DirectoryId),
 }
@@ -103,7 +101,6 @@ pub(crate) fn partition_changes(
                     );
                     (!has_all).then_some(broker)
                 }
-                Event::Unregistered(broker) => Some(broker),
                 Event::Inactive(_) | Event::Unfenced(_) | Event::DirectoryFailed(..) => None,
             };
 
@@ -160,9 +157,7 @@ fn unconfirmed_after(event: Event<'_>, partition: &Partition) -> Vec<NodeId> {
 fn leaves_isr(event: Event<'_>, replica: NodeId) -> bool {
     match event {
         Event::Inactive(brokers) => brokers.contains(&replica),
-        Event::Restarted(broker, _)
-        | Event::Unregistered(broker)
-        | Event::DirectoryFailed(broker, _) => broker == replica,
+        Event::Restarted(broker, _) | Event::DirectoryFailed(broker, _) => broker == replica,
         Event::Unfenced(_) => false,
     }
 }
@@ -174,7 +169,7 @@ fn is_affected(event: Event<'_>, partition: &Partition) -> bool {
         Event::DirectoryFailed(broker, directory) => {
             partition.isr.contains(&broker) && partition.directory_of(broker) == Some(directory)
         }
-        Event::Restarted(broker, _) | Event::Unregistered(broker) => {
+        Event::Restarted(broker, _) => {
             partition.isr.contains(&broker) || partition.elr.contains(&broker)
         }
     }

@@ -240,7 +240,7 @@ impl Change<'_> {
 
         // The ELR counts only when the ISR is empty.
         let complete = if isr.is_empty() { elr } else { isr };
-        let mut candidates = preferred
+        let candidates = preferred
             .into_iter()
             .chain(current)
             .chain(replica_ids)
@@ -251,11 +251,13 @@ impl Change<'_> {
             return Elected::Clean(confirmed);
         }
 
-        // An election that may lose records does not wait for a comparison.
+        // An election that may lose records does not wait for a comparison. The last leader comes
+        // first, since it probably has the most records.
+        let was_follower = |replica: &&NodeId| Some(**replica) != self.partition.last_leader();
         if matches!(self.election, Election::Unclean | Election::Forced)
-            && let Some(&eligible) = candidates.next()
+            && let Some(&eligible) = candidates.min_by_key(was_follower)
         {
-            return Elected::Clean(eligible);
+            return Elected::Unclean(eligible);
         }
 
         // Without any replica that is known to be complete, the last leader probably has the most

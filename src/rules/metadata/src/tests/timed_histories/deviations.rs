@@ -5,7 +5,6 @@ use milena_samples::timed::{Deviation, Difference, Facts};
 pub(super) const DEVIATIONS: &[Deviation] = &[
     ("registers without waiting", registers_early),
     ("stays fenced until it registers", stays_fenced),
-    ("an unregistered broker leaves", forgets_unregistered),
     ("a removed replica is not eligible", forgets_removed),
     ("keeps its eligible leaders", keeps_eligible),
     ("a reassignment is complete once", waits_for_min_isr),
@@ -42,16 +41,6 @@ fn stays_fenced(found: &Difference<'_>) -> bool {
     };
     found.before.get(&format!("broker {broker}")) == "fenced stopping"
         && found.milena.get("answer") == "ok fenced"
-}
-
-fn forgets_unregistered(found: &Difference<'_>) -> bool {
-    let ["unregister", broker] = found.step.0[..] else {
-        return false;
-    };
-    let mut eligible = found.kafka.numbers("elr");
-    eligible.retain(|replica| replica.to_string() != broker);
-    let is_gone = found.milena.get("leader") != broker && !found.milena.get("isr").contains(broker);
-    is_gone && found.keys().contains("elr") && found.milena.numbers("elr") == eligible
 }
 
 fn forgets_removed(found: &Difference<'_>) -> bool {
