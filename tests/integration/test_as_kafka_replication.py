@@ -1,5 +1,6 @@
 """Operators of replicas fare at least as well as on Apache Kafka."""
 
+import base64
 import json
 import shutil
 import signal
@@ -19,6 +20,7 @@ from twin.link import Link, errors, request
 from twin.schema import Message
 
 BROKER = 4
+METADATA_LOG = "__cluster_metadata-0"
 MOVE_RATE = "replica.alter.log.dirs.io.max.bytes.per.second"
 
 
@@ -82,6 +84,10 @@ class Brokers(Servers):
     def volume(self, node: int) -> Path:
         return self.lab.folder / str(node)
 
+    def snapshot_with(self, content: bytes) -> Path | None:
+        snapshots = (self.volume(1) / METADATA_LOG).glob("*.checkpoint")
+        return next((file for file in snapshots if content in file.read_bytes()), None)
+
     def take_snapshot(self, node: int) -> None:
         self.processes[node].process.send_signal(signal.SIGSTOP)
         run(["cp", "-a", self.volume(node), self.lab.folder / "snapshot"], check=False)
@@ -132,17 +138,55 @@ def test_committed_records_that_the_only_eligible_replica_lacks_are_set_aside() 
         assert "broker 2 has set aside 100 committed records" in cluster.milena("doctor")
 
 
-@pytest.mark.parametrize("new_name", ["replication-offset-checkpoint.unreadable", "../removed"])
-def test_a_recreated_topic_gets_a_leader_without_the_high_watermarks(server: str, new_name: str) -> None:
-    with Brokers(server, nodes=3) as cluster:
+def recreate_unnoticed(cluster: Brokers) -> None:
+    """Leaves brokers 2 and 3 down with the logs of an earlier topic `t`. Only broker 2 is eligible."""
+    cluster.create([2, 3], min_isr=1)
+    cluster.write(range(1))
+    cluster.processes[3].kill(signal.SIGTERM)
+
+    cluster.processes[2].process.send_signal(signal.SIGSTOP)
+    assert not errors(cluster.ask("DeleteTopics", Topics=[{"Name": "t"}], TimeoutMs=10_000))
+    cluster.create([2, 3], min_isr=1)
+    cluster.processes[2].kill()
+
+
+def test_a_recreated_topic_gets_a_leader_if_a_snapshot_hides_the_deletion(server: str) -> None:
+    with Brokers(server, nodes=3, settings={"metadata.log.max.record.bytes.between.snapshots": 1}) as cluster:
+        recreate_unnoticed(cluster)
+        topic_id = cluster.ask("Metadata", Topics=[{"Name": "t"}])["Topics"][0]["TopicId"]
+        snapshot = until("a snapshot has the new topic", lambda: cluster.snapshot_with(base64.urlsafe_b64decode(f"{topic_id}==")))
+
+        # Broker 2 would fetch this snapshot once the controller has deleted the records before it.
+        for file in (cluster.volume(2) / METADATA_LOG).glob("0*"):
+            file.unlink()
+        shutil.copy(snapshot, cluster.volume(2) / METADATA_LOG)
+
+        cluster.start(2)
+        cluster.start(3)
+        cluster.until_in_sync(2, 3)
+
+
+def test_the_only_eligible_replica_does_not_lead_with_a_damaged_topic_id() -> None:
+    with Brokers(programs.milena(), nodes=3) as cluster:
         cluster.create([2, 3], min_isr=1)
         cluster.write(range(1))
         cluster.processes[3].kill(signal.SIGTERM)
+        cluster.until_listed(1, 2)
+        cluster.processes[2].kill(signal.SIGTERM)
+        cluster.until_listed(1)
 
-        cluster.processes[2].process.send_signal(signal.SIGSTOP)
-        assert not errors(cluster.ask("DeleteTopics", Topics=[{"Name": "t"}], TimeoutMs=10_000))
-        cluster.create([2, 3], min_isr=1)
-        cluster.processes[2].kill()
+        file = cluster.volume(2) / "t-0" / "partition.metadata"
+        text = file.read_text()
+        file.write_text(f"{text[:-10]}rotten{text[-4:]}")
+        cluster.start(2)
+        cluster.until_listed(1, 2)
+        assert cluster.partition()["LeaderId"] == -1
+
+
+@pytest.mark.parametrize("new_name", ["replication-offset-checkpoint.unreadable", "../removed"])
+def test_a_recreated_topic_gets_a_leader_without_the_high_watermarks(server: str, new_name: str) -> None:
+    with Brokers(server, nodes=3) as cluster:
+        recreate_unnoticed(cluster)
         (cluster.volume(2) / "replication-offset-checkpoint").rename(cluster.volume(2) / new_name)
 
         cluster.start(2)

@@ -104,8 +104,9 @@ impl StrayLogs {
 
             existing.insert(dir.clone());
             removed.extend(removed_log(&dir, found));
-            if let Some(deleted) = self.deleted_log(&dir, found) {
-                log_directory.note_deleted(deleted);
+            let deleted = self.deleted_log(image, &dir, found);
+            if let Some(deleted) = &deleted {
+                log_directory.note_deleted(deleted.clone());
             }
 
             let outcome = self
@@ -117,7 +118,8 @@ impl StrayLogs {
             // the same name. Any other id may be a damaged one, and then this replica has lost its
             // records.
             let has_unexplained_id = outcome == Outcome::Removed
-                && matches!(found, RootEntry::Log(id) if !self.deleted.contains(&id));
+                && matches!(found, RootEntry::Log(_))
+                && deleted.is_none();
             if has_unexplained_id && replica_named(image, self.node_id, &dir).is_some() {
                 log_directory.note_missing([dir]);
             }
@@ -140,12 +142,30 @@ impl StrayLogs {
     }
 
     /// The name that the log in `dir` was served under, if it or its topic was deleted.
-    fn deleted_log(&self, dir: &str, found: RootEntry) -> Option<String> {
+    fn deleted_log(&self, image: &Image, dir: &str, found: RootEntry) -> Option<String> {
         match found {
             RootEntry::Log(id) if self.deleted.contains(&id) => Some(dir.to_owned()),
+            RootEntry::Log(id) if self.is_presumed_deleted(image, dir, id) => Some(dir.to_owned()),
             RootEntry::Deleted => removed_log(dir, found),
             _ => None,
         }
+    }
+
+    /// Whether the log of topic `id` in `dir` counts as that of a topic whose deletion a snapshot
+    /// hides. That is not certain, so it counts only where no other replica could lead instead.
+    fn is_presumed_deleted(&self, image: &Image, dir: &str, id: TopicId) -> bool {
+        if image.topic_by_id(id).is_some() {
+            return false;
+        }
+        let Some((topic, replica)) = replica_named(image, self.node_id, dir) else {
+            return false;
+        };
+
+        let is_only_eligible = topic.partition(replica.partition).is_some_and(|partition| {
+            let eligible = partition.isr.iter().chain(&partition.elr);
+            eligible.eq([&self.node_id])
+        });
+        is_only_eligible && !resembles(id, topic.id)
     }
 
     async fn clean_up_entry(
@@ -240,6 +260,13 @@ impl StrayLogs {
         };
         Ok(outcome)
     }
+}
+
+/// Whether `found` may be a damaged copy of `expected`. Two random ids agree in so many bytes about
+/// once in a million times.
+fn resembles(found: TopicId, expected: TopicId) -> bool {
+    let pairs = found.0.into_iter().zip(expected.0);
+    pairs.filter(|(left, right)| left == right).count() >= 4
 }
 
 /// The original name of a log that was deleted or set aside.
