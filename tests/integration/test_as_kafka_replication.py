@@ -84,18 +84,23 @@ class Brokers(Servers):
     def volume(self, node: int) -> Path:
         return self.lab.folder / str(node)
 
+    def rescued(self, node: int) -> list[int]:
+        [directory] = self.volume(node).glob("t-0.*-stray")
+        lines = run([programs.milena(), "cluster", "aside", "read", directory]).splitlines()
+        return [int(json.loads(line)["value"]) for line in lines]
+
     def snapshot_with(self, content: bytes) -> Path | None:
         snapshots = (self.volume(1) / METADATA_LOG).glob("*.checkpoint")
         return next((file for file in snapshots if content in file.read_bytes()), None)
 
     def take_snapshot(self, node: int) -> None:
         self.processes[node].process.send_signal(signal.SIGSTOP)
-        run(["cp", "-a", self.volume(node), self.lab.folder / "snapshot"], check=False)
+        run(["cp", "-a", self.volume(node), self.lab.folder / f"snapshot-{node}"], check=False)
         self.processes[node].process.send_signal(signal.SIGCONT)
 
     def start_from_snapshot(self, node: int) -> None:
         shutil.rmtree(self.volume(node))
-        (self.lab.folder / "snapshot").rename(self.volume(node))
+        (self.lab.folder / f"snapshot-{node}").rename(self.volume(node))
         self.start(node)
 
 
@@ -132,10 +137,37 @@ def test_committed_records_that_the_only_eligible_replica_lacks_are_set_aside() 
         cluster.start(2)
         cluster.until_in_sync(2, 3)
 
-        rescued = run([programs.milena(), "cluster", "aside", "read", cluster.volume(2) / "t-0"])
-        assert [int(json.loads(line)["value"]) for line in rescued.splitlines()] == list(range(100, 200))
         assert "committed records were set aside" in cluster.log(2)
-        assert "broker 2 has set aside 100 committed records" in cluster.milena("doctor")
+        until("doctor counts them", lambda: "broker 2 has set aside 100 committed records" in cluster.milena("doctor"))
+
+        # They outlast the replica and the process.
+        assert not cluster.reassign([3])
+        until("the replica is deleted", lambda: not (cluster.volume(2) / "t-0").exists())
+        cluster.processes[2].kill(signal.SIGTERM)
+        cluster.start(2)
+        assert cluster.rescued(2) == list(range(100, 200))
+        until("doctor remembers them", lambda: "broker 2 keeps committed records" in cluster.milena("doctor"))
+
+        shutil.rmtree(next(cluster.volume(2).glob("*-stray")))
+        assert "committed records" not in cluster.milena("doctor")
+
+
+def test_committed_records_that_two_old_volumes_lack_are_set_aside() -> None:
+    with Brokers(programs.milena(), nodes=4) as cluster:
+        cluster.create([2, 3, 4], min_isr=3)
+        cluster.write(range(100))
+        cluster.take_snapshot(3)
+        cluster.take_snapshot(4)
+        cluster.write(range(100, 200))
+        for node in (4, 3, 2):
+            cluster.processes[node].kill(signal.SIGTERM)
+
+        cluster.start_from_snapshot(3)
+        cluster.start_from_snapshot(4)
+        cluster.until_in_sync(3, 4)
+        cluster.start(2)
+        cluster.until_in_sync(2, 3, 4)
+        assert cluster.rescued(2) == list(range(100, 200))
 
 
 def recreate_unnoticed(cluster: Brokers) -> None:

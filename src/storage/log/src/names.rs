@@ -158,6 +158,19 @@ pub fn is_stray_dir(name: &str) -> bool {
     has_last_name(name, STRAY_DIR_SUFFIX)
 }
 
+/// The unique part in the name of a stray directory with rescued records: committed ones that a
+/// leader lacked. Its first half is zero, since Kafka would refuse a directory with a new suffix.
+pub fn rescue_id(mut unique: Uuid) -> Uuid {
+    unique.0[..8].fill(0);
+    unique
+}
+
+/// Whether a directory of this name is a stray one with a [`rescue_id`].
+pub fn is_rescue_dir(name: &str) -> bool {
+    let end = name.rsplit('.').next().unwrap_or_default();
+    is_stray_dir(name) && end.starts_with("0000000000000000")
+}
+
 /// Whether a directory of this name is an unfinished copy of a log.
 pub fn is_future_dir(name: &str) -> bool {
     has_last_name(name, FUTURE_DIR_SUFFIX)

@@ -37,6 +37,8 @@ pub struct LogDirectory {
     missing: Shared<BTreeSet<String>>,
     /// The names under which the start has found a log that was deleted, or whose topic was.
     deleted: Shared<BTreeSet<String>>,
+    /// The directories that may have committed records which a leader lacked.
+    rescues: Shared<Vec<String>>,
     /// Notified when a log was created or deleted.
     changed: Arc<Notify>,
     /// Whether an append has found no space since the last probe.
@@ -79,6 +81,7 @@ impl LogDirectory {
             high_watermarks,
             missing: runtime.shared(BTreeSet::new()),
             deleted: runtime.shared(BTreeSet::new()),
+            rescues: runtime.shared(Vec::new()),
             changed: Arc::default(),
             lacked_space: runtime.shared(false),
             failure: Arc::default(),
@@ -146,6 +149,21 @@ impl LogDirectory {
     /// that name it is the same disk, even if its checkpoint is gone.
     pub(crate) fn is_new_for(&self, dir: &str) -> bool {
         self.is_new() && !self.deleted.with_now(|deleted| deleted.contains(dir))
+    }
+
+    /// Notes that the directory `dir` may have committed records which a leader lacked.
+    pub(crate) fn note_rescue(&self, dir: String) {
+        self.rescues.with_now(|rescues| rescues.push(dir));
+    }
+
+    /// The number of those directories that an operator has not removed or emptied yet.
+    pub(crate) async fn count_rescues(&self) -> usize {
+        let mut count = 0;
+        for dir in self.rescues.with_now(|rescues| rescues.clone()) {
+            let listed = self.disk.list(&dir).await;
+            count += usize::from(listed.is_ok_and(|files| !files.is_empty()));
+        }
+        count
     }
 
     /// Whether any of its checkpoints names a log in `dir`.

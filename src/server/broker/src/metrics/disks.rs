@@ -33,12 +33,17 @@ const INFO: Metric = Metric::gauge(
     "milena_disk_info",
     "The file system that holds a directory, if its type is known.",
 );
+const RESCUES: Metric = Metric::gauge(
+    "milena_set_aside_directories",
+    "Directories with committed records that a leader lacked, if there are any.",
+);
 
 /// The volume that holds a directory.
 pub(super) struct Volume {
     directory: String,
     space: Space,
     file_system: Option<&'static str>,
+    rescues: usize,
 }
 
 impl Volume {
@@ -47,6 +52,7 @@ impl Volume {
             directory: disk.path().to_owned(),
             space: disk.space().await.ok()?,
             file_system: disk.file_system().await,
+            rescues: 0,
         })
     }
 
@@ -54,6 +60,9 @@ impl Volume {
         let directory = ("directory", self.directory.as_str());
         report.add(&SIZE, &[directory], self.space.total);
         report.add(&FREE, &[directory], self.space.free);
+        if self.rescues > 0 {
+            report.add(&RESCUES, &[directory], self.rescues);
+        }
         if let Some(file_system) = self.file_system {
             report.add(&INFO, &[directory, ("file_system", file_system)], 1);
         }
@@ -114,7 +123,12 @@ pub(super) fn ask_for_space(
             continue;
         }
 
-        let question = Volume::of(directory.disk().clone());
+        let asked = directory.clone();
+        let question = async move {
+            let volume = Volume::of(asked.disk().clone()).await?;
+            let rescues = asked.count_rescues().await;
+            Some(Volume { rescues, ..volume })
+        };
         spaces.ask(turns, Target::Disk(directory.id()), Box::pin(question));
     }
 

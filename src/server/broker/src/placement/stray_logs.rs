@@ -103,7 +103,13 @@ impl StrayLogs {
             }
 
             existing.insert(dir.clone());
-            removed.extend(removed_log(&dir, found));
+            if names::is_rescue_dir(&dir) {
+                // The log went on beside it, so it does not explain a missing one.
+                log_directory.note_rescue(dir.clone());
+            } else {
+                removed.extend(removed_log(&dir, found));
+            }
+
             let deleted = self.deleted_log(image, &dir, found);
             if let Some(deleted) = &deleted {
                 log_directory.note_deleted(deleted.clone());

@@ -7,6 +7,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use milena_log::deletion::move_aside_files;
+use milena_log::names::{STRAY_DIR_SUFFIX, last_name_of, rescue_id};
 use milena_log::{AppendError, Log, LogError, OFFSET_MAX, Removal};
 use milena_probe::{always, reachable, sometimes};
 use milena_replica::{
@@ -336,8 +338,31 @@ impl Partition {
 
         if removal == Removal::SetAside && next == NextStep::Fetch {
             self.report_set_aside(committed);
+            self.rescue_aside_files().await;
         }
         next
+    }
+
+    /// Takes the set-aside files out of the log's directory, which a move of the replica deletes.
+    async fn rescue_aside_files(&self) {
+        let directory = self.directory();
+        let dir = self.name.to_string();
+        let to = last_name_of(
+            &dir,
+            rescue_id(self.runtime.entropy.uuid()),
+            STRAY_DIR_SUFFIX,
+        );
+
+        match move_aside_files(directory.disk(), &dir, &to).await {
+            Ok(()) => {}
+            Err(error) if milena_log::is_no_space(&error) => tracing::warn!(
+                partition = %self.name,
+                %error,
+                "the records that were set aside stay in the log's directory, and are deleted with it"
+            ),
+            Err(error) => directory.fail(&format!("{dir}: {error}")),
+        }
+        directory.note_rescue(to);
     }
 
     fn report_set_aside(&self, committed: Range<Offset>) {
@@ -459,7 +484,13 @@ impl Partition {
             "the log has no records in common with the leader's: it is replaced with an empty one"
         );
 
-        let log = match log.replace(self.runtime.entropy.uuid(), removal).await {
+        let mut unique = self.runtime.entropy.uuid();
+        if removal == Removal::SetAside {
+            unique = rescue_id(unique);
+            directory.note_rescue(last_name_of(&dir, unique, STRAY_DIR_SUFFIX));
+        }
+
+        let log = match log.replace(unique, removal).await {
             Ok(log) => log,
             Err(error) => {
                 directory.fail(&format!("{}: {error}", self.name));

@@ -21,6 +21,7 @@ const OFFERED: &[&str] = &[
     "milena_disk_probe_seconds",
     "milena_fsync_recent_seconds",
     "milena_fsync_running_seconds",
+    "milena_set_aside_directories",
     "milena_set_aside_records_total",
     "milena_cleaner_failing_partitions",
     "kafka_log_logcleanermanager_uncleanable_partitions_count",

@@ -19,8 +19,8 @@ use crate::files::partition_metadata;
 use crate::journal::{GUARD, JOURNAL, LOST_LOGS};
 use crate::names::{
     CLEANER_OFFSETS, DELETED_DIR_SUFFIX, HIGH_WATERMARKS, LOG_STARTS, META_PROPERTIES,
-    RECOVERY_POINTS, REPLICA_MOVES, STRAY_DIR_SUFFIX, is_deleted_dir, is_future_dir, is_stray_dir,
-    join, last_name_of, parent,
+    RECOVERY_POINTS, REPLICA_MOVES, STRAY_DIR_SUFFIX, is_aside, is_deleted_dir, is_future_dir,
+    is_stray_dir, join, last_name_of, parent,
 };
 use crate::open::unexpected_files::is_known;
 use crate::{Log, LogError, RESERVE, RecoveryPoints, UNREADABLE};
@@ -110,6 +110,24 @@ pub async fn set_aside(
 ) -> Result<String, LogError> {
     reachable!("log: a stray log was set aside");
     rename_and_forget(disk, points, dir, unique, STRAY_DIR_SUFFIX).await
+}
+
+/// Moves the set-aside files of the log in `dir` into the directory `to`, durably, so that they are
+/// not deleted with the log.
+pub async fn move_aside_files(disk: &Arc<dyn Disk>, dir: &str, to: &str) -> io::Result<()> {
+    let mut files = disk.list(dir).await?;
+    files.retain(|file| is_aside(&file.name));
+    if files.is_empty() {
+        return Ok(());
+    }
+
+    disk.create_dir(to).await?;
+    disk.sync_dir(parent(to)).await?;
+    for Entry { name, .. } in files {
+        disk.rename(&join(dir, &name), &join(to, &name)).await?;
+    }
+    disk.sync_dir(to).await?;
+    disk.sync_dir(dir).await
 }
 
 /// Renames the log in `dir` to a name with `suffix`, and removes it from the checkpoints. Returns
