@@ -53,7 +53,7 @@ replicas lost unsynced records, were corrupted, or lost their disks.
 const DIRECT: &str = "\
 ## Checks of sickness, cost and age
 
-A run checks these itself. All but the first two need a [lifetime](lifetimes.md).
+A run checks these itself. All but the first three need a [lifetime](lifetimes.md).
 
 | check | promise |
 | --- | --- |

@@ -3,7 +3,7 @@
 use super::rule::{Rule, WITHIN_PROMISES};
 
 /// The direct checks of ordinary runs.
-pub const OF_PHASES: &[Rule] = &[SICK_MINORITY, SKIPPED_JOB];
+pub const OF_PHASES: &[Rule] = &[SICK_MINORITY, SKIPPED_JOB, SET_ASIDE];
 /// The checks of a lifetime.
 pub const OF_LIFETIMES: &[Rule] = &[REQUEST_COST, RECOVERY_COST, MEMORY, EXPIRY, LEFTOVERS];
 
@@ -14,6 +14,10 @@ pub(crate) const SICK_MINORITY: Rule = rule(
 pub(crate) const SKIPPED_JOB: Rule = rule(
     "skipped-job",
     "A share group gets every record that a log keeps, also after that log has lost others",
+);
+pub(crate) const SET_ASIDE: Rule = rule(
+    "set-aside",
+    "No replica sets committed records aside, unless its topic may lose records",
 );
 pub(crate) const REQUEST_COST: Rule = rule(
     "request-cost",

@@ -3,11 +3,13 @@
 
 use std::time::Duration;
 
+use milena_log::names::is_rescue_dir;
 use milena_metadata::{ConfigResource, Image};
 use milena_placement_rules::throttle::Marks;
 use milena_runtime::Runtime;
 
 use super::wait::{POLL_INTERVAL, TIMEOUT, last_client, until};
+use crate::oracle::direct::SET_ASIDE;
 use crate::plan::{DataLoss, Fault, Plan};
 use crate::workload::{RunContext, monitoring};
 
@@ -53,6 +55,28 @@ pub(super) async fn check_replicas_serve(context: &RunContext, plan: &Plan) -> R
     }
 
     Ok(())
+}
+
+/// Requires that no replica has set committed records aside where every leader must have had them.
+pub(super) fn check_nothing_set_aside(context: &RunContext, plan: &Plan) {
+    if !plan.is_within_promises() || plan.repairs_corruption() || plan.recovers_quorum() {
+        return;
+    }
+
+    let is_needless = |name: &String| {
+        let mut lossless = plan
+            .partitions()
+            .filter(|tp| !plan.may_lose_records(tp.topic));
+        is_rescue_dir(name) && lossless.any(|tp| name.starts_with(&format!("{tp}.")))
+    };
+    for member in context.cluster.members() {
+        let mut names = member.disks().flat_map(|disk| disk.durable_names(""));
+        let result = match names.find(is_needless) {
+            Some(name) => Err(format!("{} has set aside {name}", member.node.name())),
+            None => Ok(()),
+        };
+        context.judge.check(&SET_ASIDE, result);
+    }
 }
 
 /// Requires that the moves of healing end, and leave no throttle and no ledger behind.

@@ -12,7 +12,9 @@ use milena_world::World;
 use super::companions::check_companions;
 use super::first_offset::create_old_topics;
 use super::groups::check_groups;
-use super::health::{check_healing_ends, check_health, check_replicas_serve};
+use super::health::{
+    check_healing_ends, check_health, check_nothing_set_aside, check_replicas_serve,
+};
 use super::judged::{STATE_INTERVAL, start_judged};
 use super::lag_limit::LagLimit;
 use super::lasting::{demand_coordinators, must_serve, watch_sickness};
@@ -95,6 +97,7 @@ pub(super) async fn run_phases(
         .sleep_until(plan.safety().max(world.now()) + Duration::from_millis(1))
         .await;
     repair_and_check(&context, &plan, tiers, precautions).await;
+    check_nothing_set_aside(&context, &plan);
 }
 
 /// The phases after the faults.

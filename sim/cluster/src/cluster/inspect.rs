@@ -8,7 +8,7 @@ use milena_metadata::{Image, Partition};
 use milena_types::{LeaderEpoch, NodeId, Offset, TopicIdPartition, TopicPartition};
 
 use super::traffic::saved_ballot;
-use super::{Cluster, MetadataReader};
+use super::{Cluster, MetadataReader, STOPPED};
 use crate::observation::{Counted, Observation};
 use crate::plan::queues;
 use crate::plan::topics::{COMPACTED, GROUPS, GROUPS_TOPIC, UNUSED_TOPICS};
@@ -66,30 +66,41 @@ impl Cluster {
         .await
     }
 
-    /// Whether the only eligible replica of `tp` on a node that is not away is unconfirmed, as far
-    /// as its own broker knows. It then waits for a second one, as it would in Apache Kafka.
+    /// Whether the only eligible replica of `tp` on a node that is not away has crashed, and rightly
+    /// waits for one that is away, as far as its own broker knows.
     pub async fn awaits_comparison(&self, tp: PlanPartition) -> bool {
         let away = self.away();
-        let is_present = |id: &&NodeId| away.iter().all(|node| i32::from(*node) + 1 != id.get());
+        let is_away = |id: &NodeId| away.iter().any(|node| i32::from(*node) + 1 == id.get());
 
         for member in self.members().filter(|member| !member.is_away()) {
             if let Some(snapshot) = member.snapshot().await
                 && let Some(topic) = snapshot.image.topic(&tp.topic_name())
                 && let Some(partition) = topic.partition(tp.index())
-                && let [only] = Vec::from_iter(
-                    partition
-                        .isr
-                        .iter()
-                        .chain(&partition.elr)
-                        .filter(is_present),
-                )[..]
-                && only.get() == i32::from(member.index) + 1
-                && partition.unconfirmed().contains(only)
+                && member.may_have_crashed()
             {
-                return true;
+                let id = member.node_id();
+                let mut others = [&partition.isr[..], &partition.elr].concat();
+                others.retain(|other| *other != id);
+                let has_reason = !others.is_empty() && others.iter().all(is_away);
+
+                let unconfirmed = partition.unconfirmed();
+                let is_kafkas_choice = partition.last_leader() == Some(id)
+                    && others.iter().all(|other| unconfirmed.contains(other));
+                if has_reason && unconfirmed.contains(&id) && !is_kafkas_choice {
+                    return true;
+                }
             }
         }
         false
+    }
+
+    /// Whether an earlier process of this node did not stop cleanly, or may have lost the proof.
+    fn may_have_crashed(&self) -> bool {
+        let has_crashed = self.member(|state| {
+            let stops = state.end_reasons.iter().filter(|reason| *reason == STOPPED);
+            state.starts > stops.count() as u64 + 1
+        });
+        has_crashed || self.has_disk_faults()
     }
 
     async fn of_partition(
@@ -347,12 +358,6 @@ impl Cluster {
                 continue;
             }
 
-            // A fault has taken its records, and the controller does not rely on them.
-            let has_other_disk = member.member(|state| state.new_disk_at.is_some());
-            if has_other_disk && decided.unconfirmed().contains(&member.node_id()) {
-                continue;
-            }
-
             let found = snapshot.by_name(topic, named.partition.get());
             if let Ok((partition, _)) = found {
                 standings.insert(member.node_id(), partition.standing());
@@ -369,7 +374,9 @@ impl Cluster {
 
         let mut counted = Vec::new();
         for node in decided.isr.iter().chain(&decided.elr) {
-            if let Some(standing) = standings.get(node) {
+            if let Some(standing) = standings.get(node)
+                && !self.at(node.get() as u16 - 1).is_still_old(tp, &decided)
+            {
                 counted.push(Counted {
                     node: node.get(),
                     log_end: standing.log_end.offset(),
@@ -385,6 +392,21 @@ impl Cluster {
             passed_over: passed_over.map(|node| node.get()).collect(),
         };
         Some((self.at(decided.leader?.get() as u16 - 1), standing))
+    }
+
+    /// Whether a fault has put this node's log of `tp` back in time, and the controller has not
+    /// relied on that log since.
+    fn is_still_old(&self, tp: PlanPartition, decided: &Partition) -> bool {
+        let is_unconfirmed = decided.unconfirmed().contains(&self.node_id());
+        self.member(|state| {
+            let Some(confirmed) = &mut state.confirmed_since_restore else {
+                return false;
+            };
+            if !is_unconfirmed {
+                confirmed.insert(tp);
+            }
+            !confirmed.contains(&tp)
+        })
     }
 
     /// Whether this node would still know the quorum's `epoch` after a power loss.

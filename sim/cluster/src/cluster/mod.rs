@@ -152,6 +152,8 @@ struct NodeState {
     has_new_disk: bool,
     /// When it last got a new disk.
     new_disk_at: Option<Duration>,
+    /// If it got an old copy of a disk: the partitions whose logs were confirmed since.
+    confirmed_since_restore: Option<BTreeSet<PlanPartition>>,
     /// The log directory of each partition when the node was last seen.
     served_from: BTreeMap<PlanPartition, DirectoryId>,
     /// The recovery points on each disk when they were last checked.
@@ -782,7 +784,10 @@ impl Cluster {
         self.limit_disk(&disk);
 
         let now = self.world.now();
-        self.member(|member| member.new_disk_at = Some(now));
+        self.member(|member| {
+            member.new_disk_at = Some(now);
+            member.confirmed_since_restore = Some(BTreeSet::new());
+        });
     }
 
     /// Stops `node` cleanly and checks what it has left on its disks. Returns why it ended.
@@ -820,16 +825,18 @@ impl Cluster {
         }
     }
 
+    fn has_disk_faults(&self) -> bool {
+        self.plan
+            .faults
+            .iter()
+            .any(|fault| fault.machine() == self.machine() && fault.affects_disk())
+    }
+
     /// Records why the node ended, and reports it if no fault of a disk explains it.
     fn ended(&self, reason: String) {
         self.world.note("ended", &reason);
 
-        let has_disk_faults = self
-            .plan
-            .faults
-            .iter()
-            .any(|fault| fault.machine() == self.machine() && fault.affects_disk());
-        if reason != STOPPED && !has_disk_faults && self.plan.is_within_promises() {
+        if reason != STOPPED && !self.has_disk_faults() && self.plan.is_within_promises() {
             // no client and no clock may end a node
             self.observe(&Observation::Stuck {
                 what: format!("a node ended, and its disks were whole: {reason}"),

@@ -84,13 +84,7 @@ async fn run(context: RunContext, runtime: Runtime, args: ReassignArgs) {
     }
 
     send(&context, &runtime, tp, Some(brokers(plan, args.order))).await;
-
-    // A cancellation may leave records on one disk, which must then keep them.
-    let loses_records = plan
-        .faults
-        .iter()
-        .any(|fault| fault.data_loss() >= DataLoss::Corruption);
-    if args.back_us > 0 && !loses_records {
+    if args.back_us > 0 {
         runtime.sleep(Duration::from_micros(args.back_us)).await;
         send(&context, &runtime, tp, None).await;
     }
@@ -132,6 +126,25 @@ fn brokers(plan: &Plan, order: u64) -> Vec<i32> {
         .collect()
 }
 
+/// Whether a cancellation would leave records on too few disks, of which the plan destroys one.
+fn is_risky_to_cancel(context: &RunContext, tp: PlanPartition) -> bool {
+    let plan = context.cluster.plan();
+    let destroys_records = |fault: &Fault| fault.data_loss() >= DataLoss::Corruption;
+
+    let decided = context
+        .cluster
+        .metadata()
+        .partition(&tp.topic_name(), tp.index());
+    let has_enough = decided.is_some_and(|partition| {
+        let staying = partition
+            .isr
+            .iter()
+            .filter(|id| !partition.adding.contains(id));
+        staying.count() >= usize::from(plan.min_insync_replicas())
+    });
+    !has_enough && plan.faults.iter().any(destroys_records)
+}
+
 /// Retries until the reply is not a temporary error.
 async fn send(
     context: &RunContext,
@@ -140,6 +153,7 @@ async fn send(
     replicas: Option<Vec<i32>>,
 ) {
     let client = client(context, runtime, "reassign", REQUEST);
+    let is_cancellation = replicas.is_none();
     let partition = ReassignablePartition {
         partition_index: i32::from(tp.partition),
         replicas,
@@ -158,6 +172,10 @@ async fn send(
     };
 
     for _ in 0..TRIES {
+        if is_cancellation && is_risky_to_cancel(context, tp) {
+            return;
+        }
+
         let response = call_any_broker(&client, &request).await;
         let code = response
             .and_then(|response| Some(response.responses.first()?.partitions.first()?.error_code));
