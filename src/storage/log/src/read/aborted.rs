@@ -7,6 +7,12 @@ use crate::segment::txn_index::AbortedTxn;
 use crate::{FileSlice, LogView, ReadError};
 
 impl LogView {
+    /// Whether a transaction may have been aborted at or after `from`. Reads no file.
+    pub fn may_have_aborted(&self, from: Offset) -> bool {
+        self.segments_ending_after(from)
+            .any(|segment| segment.aborted.is_some())
+    }
+
     /// The aborted transactions that Kafka sends with `slice`, which was read at `from`: those up to
     /// the next entry of the offset index.
     pub async fn aborted_around(
@@ -14,6 +20,10 @@ impl LogView {
         from: Offset,
         slice: &FileSlice,
     ) -> Result<Vec<AbortedTxn>, ReadError> {
+        if !self.may_have_aborted(from) {
+            return Ok(Vec::new());
+        }
+
         let segment = self.segment_of(slice.base_offset.max(from))?;
         let end = slice.position + (slice.len + slice.partial_len) as u64;
         let entries = segment.entries_from(end).await?;

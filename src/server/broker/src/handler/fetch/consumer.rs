@@ -88,15 +88,6 @@ impl Consumer {
             .nearest(sources.server, sources.image, partition, params)
             .await;
 
-        // a consumer that is sent to another broker gets no records here
-        let limit = match nearest {
-            Some(_) => ReadLimit {
-                bytes: 0,
-                at_least_one_batch: false,
-            },
-            None => limit,
-        };
-
         let readable = if self.version >= RACKS_SINCE {
             partition
                 .readable_at_any_replica(params.leader_epoch)
@@ -109,6 +100,7 @@ impl Consumer {
         let view = &readable.view;
         let remote_offsets = view.log_start_offset.offset()..view.local_start();
         let diverging = find_divergence(view, params)?;
+        let is_sent_away = nearest.is_some() && params.from >= remote_offsets.start;
         let mut from = params.from;
         let mut hidden = Hidden {
             resets: self.hides_resets,
@@ -121,7 +113,7 @@ impl Consumer {
                 hidden.empty_below = Offset::ZERO;
             }
 
-            let read = if diverging.is_some() {
+            let read = if is_sent_away || diverging.is_some() {
                 ReadRecords::default()
             } else if remote_offsets.contains(&from) {
                 let read = RemoteRead {
@@ -240,8 +232,9 @@ impl Consumer {
         };
 
         // Kafka lists aborted transactions also if there is no room for records.
-        let needs_read =
-            bytes > 0 || limit.at_least_one_batch || self.isolation == Isolation::ReadCommitted;
+        let needs_read = bytes > 0
+            || limit.at_least_one_batch
+            || (self.isolation == Isolation::ReadCommitted && view.may_have_aborted(from));
         let slice = if from < below && needs_read {
             let read = view.read(from, bytes, below, limit.at_least_one_batch);
             Some(read.await.map_err(failed)?)
