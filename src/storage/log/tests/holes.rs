@@ -14,6 +14,7 @@ const COMPACTED: LogConfig = LogConfig {
 };
 
 const FIRST: &str = "orders-0/00000000000000000000.log";
+const FIRST_INDEX: &str = "orders-0/00000000000000000000.index";
 
 /// A batch of one record at each offset. The record names its offset.
 fn batches(offsets: &[i64]) -> Vec<u8> {
@@ -155,6 +156,19 @@ fn a_lost_segment_or_a_moved_batch_does_not_look_like_compaction() {
     }
 }
 
+#[test]
+fn an_empty_segment_shows_compaction_only_if_its_indexes_are_empty() {
+    let disk = closed(&[&[0, 1, 2], &[3], &[4, 5]]);
+    disk.plant(FIRST, &[]);
+    let error = open(&disk, SMALL).unwrap_err().to_string();
+    assert!(error.contains("cleaner-offset-checkpoint"), "{error}");
+
+    disk.plant(FIRST_INDEX, &[]);
+    disk.plant(&FIRST.replace(".log", ".timeindex"), &[]);
+    let (log, _) = open(&disk, SMALL).unwrap();
+    assert_eq!(served(&log), [3, 4, 5]);
+}
+
 /// The opening reads only the ends of these segments.
 #[test]
 fn holes_that_nothing_has_announced_are_skipped_in_an_adopted_segment() {
@@ -193,6 +207,70 @@ fn no_batch_is_served_or_skipped_after_it_has_moved_into_a_hole() {
             assert_eq!(served(&log).len(), SCATTERED.len(), "{right} at {wrong}");
         }
     }
+}
+
+/// All batches have one timestamp, so the time index decides nothing.
+#[test]
+fn a_flipped_bit_in_the_index_stops_no_reader() {
+    let len = closed(&[&SCATTERED, &[30]])
+        .contents(FIRST_INDEX)
+        .unwrap()
+        .len();
+
+    // Only the last byte of an offset or a position can give a value that fits.
+    for byte in (3..len).step_by(4) {
+        for bit in 0..5 {
+            let disk = closed(&[&SCATTERED, &[30]]);
+            disk.tamper(FIRST_INDEX, |bytes| bytes[byte] ^= 1 << bit);
+
+            let (log, _) = open(&disk, COMPACTED).unwrap();
+            for offset in SCATTERED {
+                let slice = read(&log, offset, 30);
+                assert_eq!(
+                    slice.base_offset..slice.next_offset,
+                    Offset(offset)..Offset(30)
+                );
+            }
+            assert_eq!(crate::scrub::scrub(&log, 0).damage, []);
+        }
+    }
+}
+
+#[test]
+fn a_single_index_entry_overrules_a_header_only_with_the_time_index() {
+    for is_header_damaged in [false, true] {
+        let disk = closed(&[&[0, 4, 9], &[10]]);
+        let len = batches(&[0]).len() as u32;
+        let indexed = if is_header_damaged { 4 } else { 6 };
+        disk.plant(
+            FIRST_INDEX,
+            &[indexed, len, 9, 2 * len].map(u32::to_be_bytes).concat(),
+        );
+        if is_header_damaged {
+            disk.tamper(FIRST, |bytes| bytes[len as usize + 7] = 6);
+            disk.tamper(&FIRST.replace(".log", ".timeindex"), |bytes| bytes[11] = 4);
+        }
+
+        let (log, _) = open(&disk, COMPACTED).unwrap();
+        assert_eq!(served(&log).contains(&4), !is_header_damaged);
+    }
+}
+
+#[test]
+fn a_scrub_indexes_the_holes_that_kafka_has_left() {
+    let disk = closed(&[&SCATTERED, &[30]]);
+    disk.plant(FIRST_INDEX, &[]);
+    let (mut log, _) = open(&disk, COMPACTED).unwrap();
+    let scrubbed = crate::scrub::scrub(&log, 0);
+    assert!(scrubbed.has_wrong_index());
+
+    block_on(log.repair_indexes(&scrubbed)).unwrap();
+    assert!(!crate::scrub::scrub(&log, 0).has_wrong_index());
+    block_on(log.close()).unwrap();
+
+    disk.tamper(FIRST, |bytes| bytes[batches(&[0]).len() + 7] = 6);
+    let (log, _) = open(&disk, COMPACTED).unwrap();
+    assert_eq!(served(&log)[..3], [0, 8, 9]);
 }
 
 #[test]
@@ -247,7 +325,7 @@ fn an_index_entry_of_kafka_contradicts_no_batch() {
     let disk = closed(&[&SCATTERED, &[30]]);
     let len = batches(&[0]).len() as u32;
     let entries = [9, len, 29, 8 * len].map(u32::to_be_bytes).concat();
-    disk.plant(&FIRST.replace(".log", ".index"), &entries);
+    disk.plant(FIRST_INDEX, &entries);
 
     let (log, report) = open(&disk, COMPACTED).unwrap();
     assert_eq!(report.segments_adopted, 1);
@@ -263,7 +341,7 @@ fn an_index_entry_may_have_the_first_offset_of_its_batch() {
     let third = second + stored[1].len() as u32;
     let entries = [20, second, 29, third].map(u32::to_be_bytes).concat();
     disk.plant(FIRST, &stored.concat());
-    disk.plant(&FIRST.replace(".log", ".index"), &entries);
+    disk.plant(FIRST_INDEX, &entries);
 
     let (log, _) = open(&disk, COMPACTED).unwrap();
     let slice = block_on(log.view().read(Offset(0), 1 << 20, Offset(30), true)).unwrap();

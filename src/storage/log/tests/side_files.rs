@@ -244,7 +244,7 @@ fn an_empty_snapshot_does_not_make_a_scrub_expose_aborted_records() {
 
     let scrubbed = scrub(&log, 14);
     assert!(!scrubbed.has_wrong_index());
-    block_on(log.repair_transaction_index(&scrubbed)).unwrap();
+    block_on(log.repair_indexes(&scrubbed)).unwrap();
     assert_eq!(aborted(&log)[0].first_offset, Offset::ZERO);
 }
 
@@ -273,7 +273,7 @@ fn a_scrub_rebuilds_a_transaction_index_that_is_missing_old_or_damaged() {
         let (mut log, _) = open(&disk, true).unwrap();
 
         let scrubbed = scrub(&log, 14);
-        block_on(log.repair_transaction_index(&scrubbed)).unwrap();
+        block_on(log.repair_indexes(&scrubbed)).unwrap();
         assert_eq!(aborted(&log), right);
 
         disk.power_loss_losing_all();

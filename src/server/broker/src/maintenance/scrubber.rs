@@ -148,10 +148,10 @@ impl Scrubber {
 
         let mut writer = partition.writer.lock().await;
         if let Some(log) = writer.as_mut() {
-            match log.repair_transaction_index(&scrubbed).await {
+            match log.repair_indexes(&scrubbed).await {
                 Ok(()) => {}
                 Err(LogError::Io { error, .. }) if is_no_space(&error) => {
-                    tracing::warn!(partition = %partition.name, "no space for a new transaction index");
+                    tracing::warn!(partition = %partition.name, "no space for a new index");
                 }
                 Err(error) => partition.directory().fail(&error.to_string()),
             }

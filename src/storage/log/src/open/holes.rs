@@ -41,6 +41,11 @@ impl Opener<'_> {
             (is_clean && self.recovery_point > Offset::ZERO).then_some(self.recovery_point);
         for (number, base) in bases.iter().enumerate() {
             let end = bases.get(number + 1).copied().or(clean_end);
+            if let Some(next) = bases.get(number + 1)
+                && self.was_emptied(*base, *next).await?
+            {
+                return Ok(true);
+            }
             if self.shows_compaction(*base, end).await? {
                 return Ok(true);
             }
@@ -48,7 +53,26 @@ impl Opener<'_> {
         Ok(false)
     }
 
-    /// Whether the segment at `base` lacks records, although its batches are intact and in order. In
+    /// Whether Kafka's cleaner has removed all batches from `base` to `next`. A synced segment that
+    /// has lost its content in another way still has entries in an index.
+    async fn was_emptied(&self, base: Offset, next: Offset) -> io::Result<bool> {
+        if next <= self.start || next > self.no_loss_below {
+            return Ok(false);
+        }
+
+        for kind in [SegmentFile::Log, SegmentFile::Index, SegmentFile::TimeIndex] {
+            let file = match self.disk.open(&self.path(base, kind), Open::Read).await {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+                opened => opened?,
+            };
+            if file.len().await? > 0 {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Whether the segment at `base` has traces of a cleaner, and intact batches in order. In
     /// a complete segment, a batch with a corrupted base offset would overlap another, or pass `end`.
     async fn shows_compaction(&self, base: Offset, end: Option<Offset>) -> io::Result<bool> {
         let file = self
@@ -58,30 +82,29 @@ impl Opener<'_> {
         let len = file.len().await?;
         let mut scan = Scan::new(file, len, base, None).over(true);
 
-        let mut lacks_records = false;
+        let mut has_traces = false;
         loop {
             let is_after_hole = scan.has_holes();
             match scan.step().await? {
                 Step::Batch { batch, .. } => {
                     let partial = 1..=batch.header.last_offset_delta;
-                    lacks_records |= partial.contains(&batch.header.records_count);
+                    has_traces |= partial.contains(&batch.header.records_count);
+                    has_traces |= batch.header.attributes.has_delete_horizon();
                 }
                 Step::Legacy { .. } => {}
                 Step::End => break,
                 // A crash may have torn the end of the log.
                 Step::Fault(_) => {
-                    return Ok(lacks_records
-                        && end.is_none()
-                        && scan.intact_here().await?.is_none());
+                    return Ok(has_traces && end.is_none() && scan.intact_here().await?.is_none());
                 }
             }
-            lacks_records |= is_after_hole;
+            has_traces |= is_after_hole;
         }
 
         if scan.next_offset() <= end.unwrap_or(self.recovery_point) {
-            return Ok(lacks_records || scan.has_holes());
+            return Ok(has_traces || scan.has_holes());
         }
-        Ok(lacks_records && end.is_none())
+        Ok(has_traces && end.is_none())
     }
 
     /// A compacted `segment` that must be read, with the indexes that it has on the disk. New ones

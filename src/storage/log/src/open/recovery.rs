@@ -126,7 +126,13 @@ pub fn plan(
         .first()
         .map_or(last.end, |next| last.end.min(next.base));
     if trusted_end < recovery_point {
-        let reason = reason.unwrap_or_else(|| format!("the log ends at offset {}", last.end));
+        let mut reason = reason.unwrap_or_else(|| format!("the log ends at offset {}", last.end));
+        if last.fault.is_none() && unscanned.first().is_some_and(|next| next.base > last.end) {
+            reason.push_str(
+                ": a segment is lost, or the log was once compacted (then list it in \
+                 cleaner-offset-checkpoint)",
+            );
+        }
         return Err(Damage {
             offset: trusted_end,
             reason,

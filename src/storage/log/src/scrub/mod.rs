@@ -4,7 +4,7 @@
 //!
 //! The order of segments (`rounds`) and the check of index entries (`entries`) are pure. `segment`
 //! reads one segment without blocking the log's writer. The writer marks the damage
-//! ([`Log::apply_scrub`]). The only file that is ever changed is a wrong transaction index (`aborts`).
+//! ([`Log::apply_scrub`]). The only files that are ever changed are indexes ([`Log::repair_indexes`]).
 
 mod aborts;
 mod entries;
@@ -14,6 +14,7 @@ mod segment;
 use std::sync::Arc;
 
 use milena_probe::{always, reachable};
+use milena_runtime::io;
 use milena_types::Offset;
 
 pub use rounds::{Next, Rounds, Target};
@@ -21,6 +22,7 @@ pub use segment::{Damage, Scrub, Scrubbed};
 
 use crate::error::failed;
 use crate::names::{SegmentFile, join, segment_file};
+use crate::segment::index::{IndexBuilder, IndexFiles};
 use crate::segment::txn_index::TxnIndex;
 use crate::segment::{Segment, SegmentIndex};
 use crate::{Log, LogError};
@@ -110,18 +112,53 @@ impl Log {
         newly_damaged
     }
 
-    /// Replaces the transaction index of the scrubbed segment, durably, if it is wrong. Otherwise
-    /// consumers would see aborted records. Like [`Log::apply_scrub`], it ignores outdated results.
-    pub async fn repair_transaction_index(&mut self, scrubbed: &Scrubbed) -> Result<(), LogError> {
-        let Some(mut entries) = scrubbed.right_aborted.clone() else {
-            return Ok(());
-        };
-        self.check_not_fenced()?;
-
+    /// Replaces the index files of the scrubbed segment that lack entries, and a wrong transaction
+    /// index. Like [`Log::apply_scrub`], it ignores outdated results.
+    pub async fn repair_indexes(&mut self, scrubbed: &Scrubbed) -> Result<(), LogError> {
         let segment = self.segment_at(scrubbed.base);
         if self.cuts != scrubbed.cuts || !Arc::ptr_eq(&segment.file, &scrubbed.file) {
             return Ok(());
         }
+
+        self.repair_transaction_index(scrubbed).await?;
+        if let Some(index) = &scrubbed.fuller_index {
+            self.check_not_fenced()?;
+            let replaced = self.replace_index(index).await;
+            replaced.map_err(failed(&self.dir, "replacing an index failed"))?;
+        }
+        Ok(())
+    }
+
+    /// Stores `index` for its rolled segment. The offset index comes last, so that the next scrub
+    /// completes an interrupted replacement.
+    async fn replace_index(&mut self, index: &IndexBuilder) -> io::Result<()> {
+        let files = IndexFiles::write_as(&self.disk, &self.dir, index, ".tmp").await?;
+        for file in files.handles() {
+            self.disk.sync(&file).await?;
+        }
+
+        for kind in [SegmentFile::TimeIndex, SegmentFile::Index] {
+            let path = join(&self.dir, &segment_file(index.base(), kind));
+            self.disk.rename(&format!("{path}.tmp"), &path).await?;
+            self.disk.sync_dir(&self.dir).await?;
+        }
+
+        let indexed = Segment {
+            index: SegmentIndex::Files(files),
+            has_holes: true,
+            ..self.segment_at(index.base()).clone()
+        };
+        self.replace_segment(indexed);
+        Ok(())
+    }
+
+    /// Replaces a wrong transaction index, durably. Otherwise consumers would see aborted records.
+    async fn repair_transaction_index(&mut self, scrubbed: &Scrubbed) -> Result<(), LogError> {
+        let Some(mut entries) = scrubbed.right_aborted.clone() else {
+            return Ok(());
+        };
+        self.check_not_fenced()?;
+        let segment = self.segment_at(scrubbed.base);
 
         // Transactions may have been aborted since the scrub began.
         if let Some(index) = &segment.aborted {

@@ -56,6 +56,8 @@ pub struct Scrubbed {
     pub damage: Vec<Damage>,
     /// The correct index and a description of the error, if the index files are wrong.
     pub(super) right_index: Option<(IndexBuilder, String)>,
+    /// An index with the batches beside holes, if the files lack them.
+    pub(super) fuller_index: Option<IndexBuilder>,
     /// The correct entries, if the transaction index is wrong or missing.
     pub(super) right_aborted: Option<Vec<AbortedTxn>>,
     /// Whether the segment shows that the log was compacted, which nothing had recorded.
@@ -74,9 +76,9 @@ pub struct Damage {
 }
 
 impl Scrubbed {
-    /// Whether an index file does not match the batches.
+    /// Whether an index file does not match the batches, or lacks entries.
     pub fn has_wrong_index(&self) -> bool {
-        self.right_index.is_some() || self.right_aborted.is_some()
+        self.right_index.is_some() || self.fuller_index.is_some() || self.right_aborted.is_some()
     }
 }
 
@@ -166,6 +168,13 @@ impl Scrub {
                 .all(|pair| pair[0].offsets.end <= pair[1].offsets.start)
         );
 
+        // Kafka and earlier releases did not index the batches beside holes.
+        let lacks_entries = is_on_disk
+            && scan.has_holes()
+            && index.offsets().len() > offsets.len()
+            && offsets.windows(2).all(|pair| pair[0] != pair[1]);
+        let fuller_index = (lacks_entries && damage.is_empty()).then(|| index.clone());
+
         let right_index = match entries.finish() {
             // The index may be the only witness against a batch that has moved.
             Some(_) if segment.has_holes && !damage.is_empty() => None,
@@ -188,6 +197,7 @@ impl Scrub {
             bytes: in_file,
             damage,
             right_index,
+            fuller_index,
             right_aborted,
             has_unexpected_holes,
         }))

@@ -6,7 +6,9 @@
 //!
 //! The index has no checksum either, and an entry that Kafka wrote may have the position of one
 //! batch and the offset of a later one. So an entry contradicts its batch only if the batch would fit
-//! between its neighbours at that offset, and if the time index does not side with the batch.
+//! between its neighbours at that offset. If the batch also fits where its header says, either may be
+//! damaged, and a third copy decides: a repeated entry, or the time index. Without one the header
+//! counts, as in Kafka.
 
 use std::ops::RangeInclusive;
 
@@ -17,7 +19,7 @@ use milena_types::Offset;
 
 use super::Segment;
 use super::headers::Headers;
-use super::index::OffsetEntry;
+use super::index::{HOLE_COPIES, OffsetEntry};
 use crate::ReadError;
 
 /// So many batches in a row are not all moved by accident.
@@ -68,10 +70,12 @@ impl Witness {
             return Ok(None);
         };
 
-        // Between the neighbours, an entry of the time index can only be for this batch.
         let following = self.base_at(position + header.total_len() as u64).await?;
         let fits = lowest <= header.base_offset && Some(header.next_offset()) <= following;
-        if fits && self.has_time_entry(header).await? {
+        if fits
+            && let Objection::BelongsAt(base) = objection
+            && !Box::pin(self.has_second_entry(position, header, base)).await?
+        {
             return Ok(None);
         }
         Ok(Some(objection))
@@ -198,8 +202,30 @@ impl Witness {
             .map(|number| self.segment.at(self.entries[number].relative_offset)))
     }
 
-    async fn has_time_entry(&self, header: &BatchHeader) -> io::Result<bool> {
-        let indexed = Box::pin(self.segment.indexed_timestamp(header.last_offset())).await?;
+    /// Whether another entry agrees that the batch at `position` belongs at `base`.
+    async fn has_second_entry(
+        &self,
+        position: u64,
+        header: &BatchHeader,
+        base: Offset,
+    ) -> io::Result<bool> {
+        let last = base.plus(header.last_offset_delta.into());
+        let entries = self.segment.entries_from(position).await?;
+        let copies = entries
+            .iter()
+            .filter(|entry| {
+                u64::from(entry.position) == position
+                    && self.segment.at(entry.relative_offset) == last
+            })
+            .count();
+
+        // A longer run of equal entries is a block of zeroes.
+        if copies == HOLE_COPIES {
+            return Ok(true);
+        }
+
+        // Between the neighbours, an entry of the time index can only be for this batch.
+        let indexed = self.segment.indexed_timestamp(last).await?;
         Ok(indexed == Some(header.max_timestamp))
     }
 

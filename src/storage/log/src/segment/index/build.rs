@@ -1,7 +1,7 @@
 //! Builds both indexes of a segment, batch by batch, by Kafka's rules. Appending and recovery use
 //! the same code, so a rebuilt index is identical to the original.
 //!
-//! Unlike in Kafka, the batches on both sides of a hole always get an entry (see `witness`).
+//! Unlike in Kafka, the batches on both sides of a hole get the same entry twice (see `witness`).
 
 use milena_batch::{BatchHeader, MAGIC};
 use milena_probe::always;
@@ -9,9 +9,11 @@ use milena_types::{Offset, Timestamp};
 
 use super::{Growing, OffsetEntry, TimeEntry, relative};
 
+/// How often the offset index has the entry of a batch beside a hole.
+pub(crate) const HOLE_COPIES: usize = 2;
 /// Holes add no entries to an index of this length, so that it stays within the default of
 /// `segment.index.bytes`.
-const ENTRIES_FOR_HOLES_MAX: usize = 600_000;
+const ENTRIES_FOR_HOLES_MAX: usize = 1_000_000;
 
 /// The facts about a batch that the indexes need.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -121,11 +123,11 @@ impl IndexBuilder {
             && self.offsets.len() < ENTRIES_FOR_HOLES_MAX;
 
         if marks_hole && let Some(previous) = self.previous {
-            self.push_entries(previous);
+            self.push_entries(previous, HOLE_COPIES);
         }
         self.batch(batch);
         if marks_hole {
-            self.push_entries(batch);
+            self.push_entries(batch, HOLE_COPIES);
         }
     }
 
@@ -142,28 +144,31 @@ impl IndexBuilder {
         }
 
         if self.since_entry > u64::from(self.interval) {
-            self.push_entries(batch);
+            self.push_entries(batch, 1);
         } else {
             self.since_entry += u64::from(batch.len);
         }
         self.previous = Some(batch);
     }
 
-    /// Gives the last batch its entries, unless it has them.
-    fn push_entries(&mut self, batch: BatchShape) {
+    /// Gives the last batch a time entry and `copies` of its offset entry, unless it has them.
+    fn push_entries(&mut self, batch: BatchShape, copies: usize) {
         let entry = OffsetEntry {
             relative_offset: relative(self.base, batch.last_offset),
             position: batch.position,
         };
-        if let Some(last) = self.offsets.last() {
-            if last == entry {
-                return;
-            }
+        let present = (0..self.offsets.len())
+            .rev()
+            .take_while(|number| self.offsets.get(*number) == entry)
+            .count();
+        if let Some(last) = self.offsets.last().filter(|last| *last != entry) {
             always!(last.relative_offset < entry.relative_offset);
             always!(last.position < entry.position);
         }
 
-        self.offsets.push(entry);
+        for _ in present..copies {
+            self.offsets.push(entry);
+        }
         self.push_time_entry();
         self.since_entry = u64::from(batch.len);
     }

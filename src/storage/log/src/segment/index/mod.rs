@@ -12,6 +12,7 @@ mod grow;
 
 use milena_types::{Offset, Timestamp};
 
+pub(crate) use build::HOLE_COPIES;
 pub use build::{BatchShape, IndexBuilder};
 pub(crate) use files::BLOCK;
 pub use files::{Entries, Entry, IndexFiles, hint};
