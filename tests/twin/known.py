@@ -108,6 +108,16 @@ def _is_downgrade_while_reconciling(scene: Scene) -> bool:
     return scene.earlier[-1].get("state.Consumer.Groups[g].GroupState") == "Reconciling"
 
 
+def _is_downgrade_with_member_behind(scene: Scene) -> bool:
+    """Whether only Kafka has downgraded, and a member is not in the generation that Kafka gave the group."""
+    group = "state.Consumer.Groups[g]"
+    if not scene.kafka.get("state.Classic.Groups[g].Members") or not scene.milena.get(f"{group}.Members"):
+        return False
+
+    epochs = {scene.milena[f"{group}.Members[{id}].MemberEpoch"] for id in scene.milena[f"{group}.Members"]}
+    return epochs != {scene.earlier[-1].get(f"{group}.GroupEpoch")} and f"{group}.GroupEpoch" in scene.earlier[-1]
+
+
 def _is_upgrade_with_wrong_targets(scene: Scene) -> bool:
     """Whether only Milena raises the epoch at an upgrade, and Kafka's targets do not fit the subscriptions to "a"."""
     group = "state.Consumer.Groups[g]"
@@ -244,6 +254,12 @@ LISTED = [
         "a KIP-848 group with only classic members",
         r"Heartbeat.ErrorCode: kafka 0, milena 27|JoinGroup\[\w+\].(Waits: kafka False|Leader: .*milena '')",
         only_if=_follows_downgrade,
+        parts=True,
+    ),
+    Known(
+        "a KIP-848 group with only classic members",
+        r"state.Classic.Groups\[g\].ErrorCode: kafka 0, milena 69|^join JoinGroup\[\w+\].GenerationId",
+        only_if=_is_downgrade_with_member_behind,
         parts=True,
     ),
     Known(

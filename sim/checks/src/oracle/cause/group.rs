@@ -202,8 +202,6 @@ impl GroupCauses {
                     "nothing can have removed member {id} of group {name}"
                 ))
             }
-            // A downgrade gives all members one generation, whatever their epochs were.
-            (IllegalGeneration, _) if group.may_have_been_downgraded(present?) => Option::None,
             (IllegalGeneration | FencedMemberEpoch | StaleMemberEpoch, _) => {
                 let id = present?;
                 let epoch = request.epoch;

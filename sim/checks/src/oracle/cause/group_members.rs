@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use milena_types::ErrorCode;
 use milena_wire::Str;
-use milena_wire::messages::join_group_request::JoinGroupRequest;
 
 use crate::observation::{Call, Reply};
 use crate::oracle::group::requests::{Granted, GroupRequest, Protocol, Step, Work, granted};
@@ -22,10 +21,6 @@ pub(super) struct Group {
     claims: BTreeMap<u64, Claim>,
     /// The calls without a reply that may change an epoch, each with its member id.
     open_calls: BTreeMap<u64, Str>,
-    /// For each call to join with KIP-848, the number of its reply.
-    consumer_joins: BTreeMap<u64, Option<u64>>,
-    /// For each member, the number of its last JoinGroup that a classic group has answered.
-    classic_joins: BTreeMap<Str, u64>,
     /// The ids with which classic members are to join, and when each was asked for.
     offered: BTreeMap<Str, Duration>,
     /// The member ids that were asked to leave.
@@ -123,10 +118,6 @@ impl Group {
         match &request.step {
             Step::Join(join) => {
                 self.protocols.insert((join.protocol, join.names.clone()));
-                if join.protocol == Protocol::Consumer {
-                    self.consumer_joins.insert(call.number, None);
-                }
-
                 let is_new = join.protocol != Protocol::Classic || request.member.is_empty();
                 if is_new && let Some(instance) = request.instance.clone() {
                     let claim = Claim {
@@ -231,15 +222,6 @@ impl Group {
             claim.answered = Some(reply.number);
             claim.member = id.clone();
         }
-        if let Some(answered) = self.consumer_joins.get_mut(&call.number) {
-            *answered = Some(reply.number);
-        }
-        if granted.is_some()
-            && let Some(joined) = reply.response::<JoinGroupRequest>()
-            && !joined.leader.is_empty()
-        {
-            self.classic_joins.insert(id.clone(), call.number);
-        }
 
         if let (Step::Join(join), Some(loads)) = (&request.step, loads) {
             let session = join.session.unwrap_or_else(|| session(join.protocol));
@@ -272,15 +254,6 @@ impl Group {
         let is_changing = member.last_change > call.number
             || open_calls.any(|(number, sender)| sender == id && *number != call.number);
         member.epoch == Some(epoch) && !is_changing && !member.may_be_forgotten(loads)
-    }
-
-    /// Whether the classic member `id` may have been in a KIP-848 group since it last joined a
-    /// classic one.
-    pub(super) fn may_have_been_downgraded(&self, id: &Str) -> bool {
-        let since = self.classic_joins.get(id).copied().unwrap_or(0);
-        let mut replies = self.consumer_joins.values();
-        self.members[id].protocol == Protocol::Classic
-            && replies.any(|reply| reply.is_none_or(|number| number > since))
     }
 
     /// Whether something other than a timeout may have removed the member `id`.

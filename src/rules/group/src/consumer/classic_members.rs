@@ -88,17 +88,12 @@ impl Consumer {
             .map_err(|(code, _)| code)?;
         sometimes!("a classic member joined a consumer group");
         self.update_epoch(decision, is_changed);
+        self.update_target(decision, config);
 
-        // After a downgrade, the next assignment is the work of the group's leader.
-        let is_outdated = self.hard.assignment_epoch < self.hard.epoch;
-        if !(is_outdated && self.must_downgrade(decision)) {
-            self.update_target(decision, config);
-
-            // The successor of a static member owns nothing yet.
-            let epoch = self.hard.members[&member_id].current.epoch;
-            let owned = Some(if epoch > 0 { owned } else { Default::default() });
-            self.reconcile(decision, &member_id, &Report { epoch, owned }, is_changed);
-        }
+        // The successor of a static member owns nothing yet.
+        let epoch = self.hard.members[&member_id].current.epoch;
+        let owned = Some(if epoch > 0 { owned } else { Default::default() });
+        self.reconcile(decision, &member_id, &Report { epoch, owned }, is_changed);
         self.renew(&member_id, now, OWN_SESSION, |member, _| {
             member.rebalance_deadline(now)
         });

@@ -7,7 +7,7 @@ use milena_config::ConsumerGroupConfig;
 use milena_probe::sometimes;
 use milena_wire::Str;
 
-use super::member::{Member, State, fit_into_decision, normalized};
+use super::member::{Current, Member, State, fit_into_decision, normalized};
 use super::{Consumer, embedded, record};
 use crate::Cluster;
 use crate::classic::{self, Classic, NEVER};
@@ -138,10 +138,17 @@ impl Consumer {
         self.has_members() && self.hard.index.classic_members == self.hard.members.len()
     }
 
-    /// Whether the group must become a classic one at the end of this decision.
-    pub(crate) fn must_downgrade(&self, decision: &Decision<'_>) -> bool {
+    /// Whether the group must become a classic one in `generation` at the end of this decision.
+    pub(crate) fn must_downgrade(&self, decision: &Decision<'_>, generation: i32) -> bool {
+        // A classic group has one generation. A member in another epoch could not commit what it has
+        // read, and the record has no place for the partitions that it is revoking.
+        let is_ready =
+            |current: &Current| current.epoch == generation && current.revoking.is_empty();
+
+        let mut members = self.hard.members.values();
         let mut protocols = self.hard.index.protocols.keys();
         self.has_only_classic_members()
+            && members.all(|member| is_ready(&member.current))
             && protocols.any(|name| self.is_common(name))
             && self.hard.members.len() <= decision.settings.max_size
             && decision.config().consumer.allows_downgrade
@@ -150,14 +157,14 @@ impl Consumer {
     /// The generation that the group would have as a classic one.
     pub(crate) fn generation(&self) -> i32 {
         if self.has_only_classic_members() {
-            // The timeout of the last other member has raised the group epoch already.
+            // The removal of the last other member has raised the group epoch already.
             self.hard.assignment_epoch
         } else {
             self.hard.epoch
         }
     }
 
-    /// The group as a classic one in `generation`. Members in another epoch must join again.
+    /// The group as a classic one in `generation`.
     pub(crate) fn to_classic(&self, decision: &mut Decision<'_>, generation: i32) -> Classic {
         let members = self.hard.members.values();
         let members = members

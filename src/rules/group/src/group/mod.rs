@@ -172,7 +172,7 @@ impl Group {
     /// from before this decision, so members that were up to date can still commit.
     fn downgrade_if_due(&mut self, decision: &mut Decision<'_>, generation: i32) {
         if let Some(group) = self.consumer()
-            && group.must_downgrade(decision)
+            && group.must_downgrade(decision, generation)
         {
             sometimes!("a consumer group with members became a classic group");
             self.classic = group.to_classic(decision, generation);

@@ -194,15 +194,15 @@ fn a_group_changes_its_protocol_in_both_directions_while_a_member_keeps_partitio
 }
 
 #[test]
-fn a_downgrade_makes_a_member_in_an_older_epoch_join_again() {
+fn a_downgrade_waits_for_a_member_in_an_older_epoch() {
     let world = &mut world();
     let mut old = classic_leader(world);
     world.step(join("new")).unwrap();
     world.step(full("new", -1, &[])).unwrap();
-    assert_eq!(type_and_state(world), ("classic", "PreparingRebalance"));
+    assert_eq!(type_and_state(world), ("consumer", "Assigning"));
 
-    assert_eq!(old.heartbeat(world), Err(ErrorCode::IllegalGeneration));
-    assert_eq!(old.join(world).generation_id, 3);
+    assert_eq!(old.rejoin(world), (3, vec![0, 1, 2, 3]));
+    assert_eq!(type_and_state(world), ("classic", "Stable"));
 }
 
 #[test]
