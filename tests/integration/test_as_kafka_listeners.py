@@ -9,7 +9,7 @@ import socket
 import ssl
 import time
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
@@ -132,6 +132,28 @@ def test_an_expired_certificate_leaves_the_other_listeners_alone(node: Servers, 
     assert shown_certificate(node, "EXPIRED") == (keys / "expired.crt").read_text()
     assert ask(node, METADATA)["ClusterId"]
     assert node.kafkas or "CN=node expired on" in node.log()
+
+
+def test_a_half_renewed_store_leaves_the_other_listeners_alone(server: str, keys: Path) -> None:
+    store = keys / "half.pem"
+    store.write_text(openssl(keys, "genpkey -algorithm RSA") + (keys / "valid.crt").read_text())
+    settings = {"ssl.keystore.type": "PEM", "ssl.keystore.location": store}
+
+    with Servers(server, listeners={"PLAINTEXT": "PLAINTEXT", "HALF": "SSL"}, settings=settings) as node:
+
+        def serves() -> bool:
+            with suppress(OSError):
+                return bool(shown_certificate(node, "HALF"))
+            return False
+
+        until("the listener is open", lambda: is_open(node.listener_ports[1]["HALF"]))
+        assert ask(node, METADATA)["ClusterId"]
+        assert not serves()
+
+        if not node.kafkas:
+            until("the log has the reason", lambda: "does not belong to its certificate" in node.log())
+            shutil.copy(keys / "valid.pem", store)
+            until("the corrected store is used", serves)
 
 
 def test_only_kafka_waits_for_a_request_before_it_uses_a_replaced_store(node: Servers, keys: Path) -> None:

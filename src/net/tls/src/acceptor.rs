@@ -10,9 +10,12 @@ use milena_types::Instant;
 use rustls::{ServerConfig, ServerConnection};
 
 use crate::configs::Peers;
+use crate::files::Contents;
 use crate::handshake::handshake;
+use crate::keys::is_mismatched;
 use crate::mapping::MappingRules;
 use crate::reloading::Reloading;
+use crate::stores::Store;
 use crate::{Expiry, HandshakeError, TlsError};
 
 /// The least time between two warnings about refused handshakes: anyone who reaches the port can
@@ -45,14 +48,47 @@ impl TlsAcceptor {
         TlsAcceptor::load_for(runtime, settings, Peers::Nodes).await
     }
 
+    /// As [`TlsAcceptor::load`], for a listener that no node needs. If a renewal has replaced only
+    /// its key or only its certificate, it refuses all clients until the store is corrected.
+    pub async fn load_for_clients(
+        runtime: &Runtime,
+        settings: TlsSettings,
+    ) -> Result<TlsAcceptor, TlsError> {
+        let acceptor = TlsAcceptor::new(runtime, settings.clone(), Peers::Trusted)?;
+        let Err(error) = acceptor.stores.config(runtime).await else {
+            return Ok(acceptor);
+        };
+
+        let Some(bytes) = Contents::read(runtime, &settings, false).await?.keystore else {
+            return Err(error);
+        };
+        let is_half_renewed = runtime
+            .blocking(move || Store::of_keys(&settings, &bytes).map(|store| is_mismatched(&store)));
+        if !is_half_renewed.await? {
+            return Err(error);
+        }
+
+        tracing::error!("a listener refuses all clients until this is corrected: {error}");
+        Ok(acceptor)
+    }
+
     async fn load_for(
+        runtime: &Runtime,
+        settings: TlsSettings,
+        peers: Peers,
+    ) -> Result<TlsAcceptor, TlsError> {
+        let acceptor = TlsAcceptor::new(runtime, settings, peers)?;
+        acceptor.stores.config(runtime).await?;
+        Ok(acceptor)
+    }
+
+    fn new(
         runtime: &Runtime,
         settings: TlsSettings,
         peers: Peers,
     ) -> Result<TlsAcceptor, TlsError> {
         let rules = Arc::new(MappingRules::parse(&settings.principal_mapping_rules)?);
         let stores = Arc::new(Reloading::new(settings, peers));
-        stores.config(runtime).await?;
 
         Ok(TlsAcceptor {
             runtime: runtime.clone(),

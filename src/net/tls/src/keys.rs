@@ -61,6 +61,22 @@ pub(crate) fn certified_keys(
     Ok(usable)
 }
 
+/// Whether `store` has keys and supported certificates, of which none belong together.
+pub(crate) fn is_mismatched(store: &Store) -> bool {
+    let lacks_key = |der: &CertificateDer<'_>| {
+        Certificate::parse(der).is_ok_and(|certificate| {
+            certificate.has_supported_key()
+                && store
+                    .keys
+                    .iter()
+                    .all(|key| signer(key, &certificate).is_none())
+        })
+    };
+    !store.keys.is_empty()
+        && !store.certificates.is_empty()
+        && store.certificates.iter().all(lacks_key)
+}
+
 /// The keys of a client. It shows the first whose CA the server names, or else its first.
 #[derive(Debug)]
 pub(crate) struct ClientKeys(pub(crate) Vec<Arc<CertifiedKey>>);

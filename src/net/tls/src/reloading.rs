@@ -64,9 +64,18 @@ impl<C: Side> Reloading<C> {
         let wanted = state.wanted.clone();
 
         let Some(old) = state.loaded.clone() else {
-            let first = self.load(runtime, wanted, None).await?;
+            // Anyone can connect to a server, and reading a store is slow.
+            if C::IS_SERVER
+                && now < state.next_check
+                && let Some(error) = &state.logged
+            {
+                return Err(error.clone());
+            }
+
+            let first = self.load(runtime, wanted, None).await;
             state.next_check = now.after(CHECK_INTERVAL);
-            return Ok(state.loaded.insert(first).config.clone());
+            state.logged = first.as_ref().err().cloned();
+            return Ok(state.loaded.insert(first?).config.clone());
         };
         if now < state.next_check {
             return Ok(old.config.clone());

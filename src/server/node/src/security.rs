@@ -45,7 +45,7 @@ struct Logins {
     max_reauth: BTreeMap<String, Duration>,
 }
 
-/// Fails as a start would if the key stores or the logins of `config` cannot be used.
+/// Fails as a first start would if the key stores or the logins of `config` cannot be used.
 pub fn check_security<'a>(
     runtime: &'a Runtime,
     config: &'a ServerConfig,
@@ -89,10 +89,14 @@ impl NodeSecurity {
 
         for (name, listener) in &settings.listeners {
             if let Some(tls) = listener.tls.clone() {
+                let is_for_nodes =
+                    name == between_brokers || config.controller_listener_names.contains(name);
                 let acceptor = if has_peers && name == between_brokers {
                     TlsAcceptor::load_between_nodes(runtime, tls).await
-                } else {
+                } else if is_for_nodes || cluster_id.is_none() {
                     TlsAcceptor::load(runtime, tls).await
+                } else {
+                    TlsAcceptor::load_for_clients(runtime, tls).await
                 };
                 let acceptor = acceptor.map_err(|error| of_listener(name, error))?;
                 security.stores.set_acceptor(name, Some(acceptor));
