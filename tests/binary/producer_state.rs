@@ -38,7 +38,7 @@ fn only_new_producers_of_the_careless_client_must_wait() {
     assert_eq!(findings.len(), 1, "{checkup}");
     assert_eq!(
         findings[0]["what"],
-        "broker 1 refuses new producers of client careless-* of User:ANONYMOUS at 127.0.0.1"
+        "broker 1 slows new producers of client careless-* of User:ANONYMOUS at 127.0.0.1"
     );
 
     // The entries that a start loads count too, so the client does not get the whole budget again.

@@ -182,7 +182,7 @@ fn producers(node: &str, facts: &NodeFacts, client: &Sample) -> Option<Finding> 
          producer.id.expiration.ms, or else raise {PRODUCER_ENTRIES}"
     );
     let finding = if used >= max {
-        let what = format!("{node} refuses new producers of {name}");
+        let what = format!("{node} slows new producers of {name}");
         Finding::error("too-many-producers", what, advice)
     } else {
         let what = format!("{name} fills the producer state of {node}");
