@@ -2,21 +2,23 @@
 
 import shutil
 import subprocess
+import time
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 
 import pytest
-from harness.cluster import CLUSTER_ID
+from harness.cluster import CLUSTER_ID, replication
 from harness.lab import Command, Process
-from harness.servers import Servers
-from harness.waiting import PATIENCE_SECONDS
+from harness.servers import Servers, running
+from harness.waiting import PATIENCE_SECONDS, until
 from twin.link import Link, errors, request
 from twin.schema import Message
 
 PLAIN_FILES = [".gitkeep", ".DS_Store", "starts.txt"]
 ENV_PROVIDER = "config.providers=env\nconfig.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider"
 MIB = 1 << 20
+COORDINATOR_NOT_AVAILABLE = 15
 INVALID_REPLICATION_FACTOR = 38
 
 
@@ -79,13 +81,29 @@ def test_doubtful_settings_cost_only_the_topics_that_need_them(node: Servers) ->
 
 
 def test_a_provider_that_no_value_needs_gets_a_warning(node: Servers) -> None:
-    if node.kafkas:
-        pytest.skip("Kafka needs the provider's jar")
     configure(node, "config.providers=vault\nconfig.providers.vault.class=com.example.Vault")
 
-    started(node)
+    if node.kafkas:
+        assert "com.example.Vault" in refusal(node)
+    else:
+        started(node)
+        assert "config.providers.vault.class is not loaded" in node.log()
 
-    assert "config.providers.vault.class is not loaded" in node.log()
+
+def test_a_lone_node_has_groups_and_queues_with_the_default_factors(server: str) -> None:
+    lone = Servers(server, settings=dict.fromkeys(replication(1))) if server == "kafka" else running(server)
+    with lone, closing(Link(lone.ports[1])) as link:
+
+        def found() -> list[set[int]]:
+            keys = [(0, "g"), (2, f"g:{CLUSTER_ID}:0")]
+            return [errors(link.exchange(request("FindCoordinator", KeyType=kind, CoordinatorKeys=[key]))) for kind, key in keys]
+
+        if lone.kafkas:
+            for _ in range(10):
+                assert found() == [{COORDINATOR_NOT_AVAILABLE}] * 2
+                time.sleep(1)
+        else:
+            until("both have a coordinator", lambda: not any(found()))
 
 
 @pytest.mark.parametrize(
