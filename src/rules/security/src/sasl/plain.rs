@@ -15,6 +15,8 @@ pub(super) struct PlainUsers {
     /// Each password as it is written, and as a Java client sends it after it has read the same
     /// text from a properties file: Java takes the bytes of UTF-8 for Latin-1.
     hashes: BTreeMap<String, [hmac::Tag; 2]>,
+    /// The further password of a user whose password is being changed.
+    second_hashes: BTreeMap<String, [hmac::Tag; 2]>,
     /// What the password of an unknown user is compared with.
     no_password: [hmac::Tag; 2],
 }
@@ -33,10 +35,15 @@ impl PlainUsers {
             let as_latin1: String = password.bytes().map(char::from).collect();
             [password, as_latin1.as_str()].map(|form| hmac::sign(&key, form.as_bytes()))
         };
-        let hashes: BTreeMap<_, _> = settings
-            .options_after("user_")
-            .map(|(user, password)| (user.to_owned(), hash(password)))
-            .collect();
+        let hashes_after = |prefix: &'static str| -> BTreeMap<_, _> {
+            settings
+                .options_after(prefix)
+                .map(|(user, password)| (user.to_owned(), hash(password)))
+                .collect()
+        };
+        let hashes = hashes_after("user_");
+        let mut second_hashes = hashes_after("milena_second_password_");
+        second_hashes.retain(|user, _| hashes.contains_key(user));
 
         if hashes.is_empty() {
             warn(
@@ -48,6 +55,7 @@ impl PlainUsers {
             no_password: hash(""),
             key,
             hashes,
+            second_hashes,
         })
     }
 
@@ -77,8 +85,9 @@ impl PlainUsers {
         // exist.
         let hash = self.hashes.get(&*name);
         let expected = hash.unwrap_or(&self.no_password);
+        let second = self.second_hashes.get(&*name).unwrap_or(&self.no_password);
         let is_right = |form: &hmac::Tag| hmac::verify(&self.key, password, form.as_ref()).is_ok();
-        if !expected.iter().any(is_right) {
+        if !expected.iter().chain(second).any(is_right) {
             let reason = if hash.is_some() {
                 "wrong password"
             } else {

@@ -282,6 +282,24 @@ fn only_the_principals_of_a_token_may_renew_it() {
 }
 
 #[test]
+fn a_second_password_admits_only_its_own_user() {
+    let jaas = "PlainLoginModule required user_ann=old user_bo=own \
+                milena_second_password_ann=new milena_second_password_removed=new;";
+    let server = server(with_jaas("PLAIN", jaas), ServerParts::default()).unwrap();
+
+    for (message, is_admitted) in [
+        ("\0ann\0old", true),
+        ("\0ann\0new", true),
+        ("\0bo\0new", false),
+        ("\0removed\0new", false),
+    ] {
+        let mut login = server.start("PLAIN", [0; 4]).unwrap();
+        let step = login.step(message.as_bytes(), &NoCredentials, NOW);
+        assert_eq!(matches!(step, ServerStep::Done { .. }), is_admitted);
+    }
+}
+
+#[test]
 fn plain_checks_the_users_of_the_jaas_text() {
     let jaas = r#"PlainLoginModule required username="own" password="x" user_tim="tanstaaftanstaaf" user_Kurt="xipj3plmq";"#;
     let server = server(with_jaas("PLAIN", jaas), ServerParts::default()).unwrap();
