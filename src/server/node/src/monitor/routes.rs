@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use milena_config::ServerConfig;
-use milena_http::header::{ALLOW, HeaderValue};
+use milena_http::header::{ALLOW, HeaderValue, RETRY_AFTER};
 use milena_http::{Method, Refusal, Request, Response, Service, StatusCode, response};
 use milena_runtime::{BoxFuture, Runtime, Shared};
 use milena_types::NodeId;
@@ -102,14 +102,22 @@ impl Routes {
         let parts = self.parts.with(|parts| parts.clone()).await;
 
         let check = Box::pin(async move {
-            match safe_stop::verdict(&runtime, node, &parts).await {
-                Ok(verdict) if verdict.is_safe() => Ok(()),
-                Ok(verdict) => Err(safe_stop::explain(&verdict, shows_topics)),
-                Err(reason) => Err(format!("not known to be safe: {reason}")),
+            let verdict = safe_stop::verdict(&runtime, node, &parts)
+                .await
+                .map_err(|reason| unavailable(format!("not known to be safe: {reason}")))?;
+            if verdict.is_safe() {
+                return Ok(text(StatusCode::OK, "safe to stop"));
             }
+
+            let reasons = safe_stop::explain(&verdict, shows_topics);
+            let mut refusal = text(StatusCode::SERVICE_UNAVAILABLE, &reasons);
+            if !verdict.temporary.is_empty() {
+                let seconds = HeaderValue::from_static("1");
+                refusal.headers_mut().insert(RETRY_AFTER, seconds);
+            }
+            Ok::<_, Refusal>(refusal)
         });
-        self.stop_checks.run(check).await?.map_err(unavailable)?;
-        Ok(text(StatusCode::OK, "safe to stop"))
+        self.stop_checks.run(check).await?
     }
 }
 
