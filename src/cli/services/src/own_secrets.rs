@@ -114,8 +114,8 @@ fn add_environment(own: &mut OwnSecrets) {
         }
 
         // Such a file holds the value of a variable. A start script may have read it, or only other
-        // nodes need it.
-        if name.ends_with("_FILE") {
+        // nodes need it. The settings of the command line hold an administrator's login.
+        if name.ends_with("_FILE") || name == "MILENA_COMMAND_CONFIG" {
             own.paths.insert(value.trim().to_owned());
         }
         own.variables.insert(name);
