@@ -86,7 +86,7 @@ pub use security::{
 pub use settings::{Setting, Settings, is_secret};
 pub use sources::environment::first_start::{FirstStart, ScramUser};
 pub use sources::environment::java_options::jaas_file_in;
-pub use sources::environment::{ConfiguredDirectories, directories_of};
+pub use sources::environment::{ConfiguredDirectories, directories_of, key_of};
 pub use sources::node_settings::NodeSettings;
 pub use sources::properties::{parse_properties, parse_set, read_properties};
 pub use sources::providers::{ConfigSources, resolve_providers};

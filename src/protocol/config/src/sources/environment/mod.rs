@@ -187,7 +187,7 @@ fn on_all_interfaces(listener: &str) -> String {
 
 /// The key that the variable `name` stands for, whether it exists or not. `None`: the variable is
 /// not a setting.
-fn key_of(name: &str) -> Option<String> {
+pub fn key_of(name: &str) -> Option<String> {
     if NOT_KEYS.contains(&name) {
         return None;
     }
