@@ -93,7 +93,7 @@ const REASONS: &[(&str, &str)] = &[
     ),
     (
         "A gap: HTTP services run with fixed settings.",
-        "milena.http.* milena.registry.*",
+        "milena.http.* milena.metrics.confluent.names milena.registry.*",
     ),
 ];
 

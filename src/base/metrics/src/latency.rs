@@ -23,7 +23,7 @@ struct Counts {
 }
 
 /// The counts at one moment.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Distribution {
     pub(crate) total_seconds: f64,
     pub(crate) count: u64,

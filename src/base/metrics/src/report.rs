@@ -39,7 +39,7 @@ pub struct Report {
 }
 
 /// A metric and its series.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Family {
     help: &'static str,
     kind: Kind,
@@ -47,13 +47,13 @@ struct Family {
     omitted: usize,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Series {
     labels: Vec<(&'static str, String)>,
     sample: Sample,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum Sample {
     Number(Value),
     Latency(Distribution),
@@ -158,6 +158,31 @@ impl Report {
             }
         }
         numbers
+    }
+
+    /// Repeats each metric so far for which `second_name` returns a name that is not in use.
+    pub fn repeat_metrics(&mut self, second_name: impl Fn(&str) -> Option<String>) {
+        let mut copies = Vec::new();
+        for (name, family) in &self.families {
+            if let Some(second) = second_name(name) {
+                copies.push((second, family.clone()));
+            }
+        }
+
+        for (name, family) in copies {
+            self.families.entry(name).or_insert(family);
+        }
+    }
+
+    /// Gives each series so far with the label `name` the same value under `second_name`.
+    pub fn repeat_label(&mut self, name: &str, second_name: &'static str) {
+        for family in self.families.values_mut() {
+            for Series { labels, .. } in &mut family.series {
+                let found = labels.iter().find(|label| label.0 == name);
+                let copy = found.map(|(_, value)| (second_name, value.clone()));
+                labels.extend(copy);
+            }
+        }
     }
 
     /// The report in the text format of Prometheus, whose media type is [`crate::CONTENT_TYPE`].

@@ -10,6 +10,7 @@ use milena_types::ErrorCode;
 use milena_wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
 use milena_wire::{ApiKey, frame};
 
+use crate::refused_versions::{RefusedVersion, short_client_id};
 use crate::{ConnectionInfo, Reply, Request, Service, Ticket};
 
 /// The result of the check.
@@ -20,6 +21,8 @@ pub(crate) enum Admission {
     Answer(Reply),
     /// The connection must be closed.
     Refuse(String),
+    /// The connection must be closed because of the version of the request.
+    RefuseVersion(RefusedVersion),
 }
 
 /// Checks the header of `frame`.
@@ -38,7 +41,11 @@ pub(crate) fn admit(
         return Admission::Refuse(format!("unknown API key {}", header.api_key));
     };
     let Some(versions) = service.supports(key) else {
-        return Admission::Refuse(format!("{} is not served on this listener", key.name()));
+        return Admission::Refuse(format!(
+            "client {:?} sent {}, which is not served on this listener",
+            short_client_id(header.client_id.as_deref()),
+            key.name()
+        ));
     };
 
     if versions.contains(&header.api_version) {
@@ -53,13 +60,13 @@ pub(crate) fn admit(
     }
 
     if key != ApiKey::ApiVersions {
-        let low = versions.start();
-        let high = versions.end();
-        return Admission::Refuse(format!(
-            "{} version {} is not supported, versions {low} to {high} are",
-            key.name(),
-            header.api_version
-        ));
+        return Admission::RefuseVersion(RefusedVersion {
+            client_id: short_client_id(header.client_id.as_deref()),
+            host: connection.peer.ip().to_canonical(),
+            key,
+            version: header.api_version,
+            supported: versions,
+        });
     }
 
     // As in Kafka, this answer has only the versions of ApiVersions.

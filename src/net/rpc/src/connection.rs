@@ -18,14 +18,15 @@ use milena_wire::ApiKey;
 
 use crate::admission::{Admission, admit};
 use crate::authentication::{Established, Session, Verdict};
+use crate::frame::PREFIX;
 use crate::latch::Latch;
 use crate::metrics::ListenerMetrics;
 use crate::open_connections::{Idle, OpenConnection};
 use crate::outbox::Outbox;
 use crate::reply::Answer;
 use crate::{
-    Call, ConnectionInfo, Cut, FrameCutter, Limits, MemoryPermit, Reply, ReplyFuture,
-    RequestMemory, Service,
+    Call, ConnectionInfo, ConnectionObserver, Cut, FrameCutter, Limits, MemoryPermit, Progress,
+    Reply, ReplyFuture, RequestMemory, Service,
 };
 
 /// No request is started while this many bytes of replies are not sent yet.
@@ -102,7 +103,9 @@ pub(crate) async fn run(
     metrics: &ListenerMetrics,
 ) -> End {
     let now = runtime.clock.now();
+    let observer = limits.observer.clone();
     let mut connection = Running {
+        observer: observer.map(|observer| observer.connected(&established.info)),
         service: &*service,
         info: established.info,
         session: established.session,
@@ -150,6 +153,7 @@ struct Running<'s> {
     /// `None` for one that does not reach the service.
     started: VecDeque<Option<(ApiKey, Instant)>>,
     metrics: &'s ListenerMetrics,
+    observer: Option<Box<dyn ConnectionObserver>>,
     /// The request that is not sequenced yet.
     call: Option<BoxFuture<'s, Call>>,
     /// A reply that the next request must wait for. It may be dropped.
@@ -219,7 +223,7 @@ impl Running<'_> {
                     return;
                 };
                 self.barrier = None;
-                self.outbox.push(Answer::Ready(reply));
+                self.push_ready(reply);
             }
 
             if self.session.as_ref().is_some_and(Session::has_failed) && self.accepts_requests {
@@ -236,6 +240,7 @@ impl Running<'_> {
     /// Adds the reply of a sequenced request after all earlier ones.
     fn sequenced(&mut self, call: Call, cx: &mut Context<'_>) {
         always!(self.barrier.is_none(), "no request starts after a barrier");
+        self.note(Progress::Sequenced(call.second_name));
         if !self.sends_replies || self.closing {
             return;
         }
@@ -245,10 +250,22 @@ impl Running<'_> {
             Answer::Waiting(reply) if call.barrier => self.barrier = Some(reply),
             Answer::Waiting(mut reply) => match reply.as_mut().poll(cx) {
                 // A reply that is ready counts as held memory.
-                Poll::Ready(reply) => self.outbox.push(Answer::Ready(reply)),
+                Poll::Ready(reply) => self.push_ready(reply),
                 Poll::Pending => self.outbox.push(Answer::Waiting(reply)),
             },
-            Answer::Ready(reply) => self.outbox.push(Answer::Ready(reply)),
+            Answer::Ready(reply) => self.push_ready(reply),
+        }
+    }
+
+    /// Adds the reply of the newest request.
+    fn push_ready(&mut self, reply: Reply) {
+        self.note(Progress::Ready);
+        self.outbox.push(Answer::Ready(reply));
+    }
+
+    fn note(&mut self, progress: Progress) {
+        if let Some(observer) = &mut self.observer {
+            observer.note(progress);
         }
     }
 
@@ -351,6 +368,7 @@ impl Running<'_> {
     }
 
     fn start(&mut self, frame: Bytes) {
+        self.note(Progress::Taken(PREFIX + frame.len()));
         if let Some(trial) = &self.open.trial
             && !trial.allows(&frame, || self.service.has_broker_rights(&self.info))
         {
@@ -379,13 +397,21 @@ impl Running<'_> {
                 let now = self.runtime.clock.now();
                 self.metrics.count_request(request.key);
                 self.started.push_back(Some((request.key, now)));
+                self.note(Progress::Started(request.key));
                 self.call = Some(self.service.call(request));
             }
             Admission::Answer(reply) => {
                 self.started.push_back(None);
-                self.outbox.push(Answer::Ready(reply));
+                self.push_ready(reply);
             }
             Admission::Refuse(reason) => self.end(End::Refused(reason)),
+            Admission::RefuseVersion(refused) => {
+                self.end(End::Refused(refused.to_string()));
+
+                let now = self.runtime.clock.wall();
+                let remembered = &self.metrics.refused_versions;
+                remembered.with_now(|all| all.remember(refused, now));
+            }
         }
     }
 
@@ -410,6 +436,12 @@ impl Running<'_> {
                     let latency = self.runtime.clock.now().since(start);
                     self.metrics.count_reply(key, reply, latency);
                 }
+                if let Some(observer) = &mut self.observer {
+                    observer.note(match reply {
+                        Reply::Send(_) => Progress::Collected,
+                        Reply::Nothing | Reply::Close { .. } => Progress::Skipped,
+                    });
+                }
             };
             if let Some(reason) = self.outbox.poll_gather(cx, count) {
                 self.closing = true;
@@ -427,6 +459,9 @@ impl Running<'_> {
                 Poll::Ready(Ok(sent)) => {
                     always!(sent > 0 || self.outbox.is_sent(), "a send makes progress");
                     self.metrics.bytes_out.inc_by(sent as u64);
+                    if self.outbox.is_sent() {
+                        self.note(Progress::Sent);
+                    }
                     self.last_active = self.runtime.clock.now();
                     progress = true;
                 }
@@ -473,6 +508,7 @@ impl Running<'_> {
                 self.cutter.was_read(offered, read);
                 self.cutter.was_read_at(now);
                 self.metrics.bytes_in.inc_by(read as u64);
+                self.note(Progress::Read(read));
                 self.last_active = now;
                 self.uploaded += read;
 

@@ -11,7 +11,7 @@ use milena_types::Instant;
 use crate::MemoryPermit;
 
 /// The size of the length field before each frame.
-const PREFIX: usize = 4;
+pub(crate) const PREFIX: usize = 4;
 /// The initial read size. It is doubled when reads fill the buffer.
 const READ_MIN: usize = 4 * 1024;
 /// The maximum size of a connection's buffer, and of a read except within a large frame.

@@ -41,11 +41,14 @@ mod latch;
 mod limits;
 #[cfg(feature = "security")]
 mod metrics;
+mod observer;
 #[cfg(feature = "security")]
 mod off_lane;
 mod open_connections;
 mod outbox;
 mod quotas;
+#[cfg(feature = "security")]
+mod refused_versions;
 mod reply;
 #[cfg(feature = "security")]
 mod server;
@@ -66,6 +69,7 @@ pub use frame::{Cut, FrameCutter, FrameError};
 pub use limits::{Limits, MemoryPermit, RequestMemory};
 #[cfg(feature = "security")]
 pub use metrics::ListenerMetrics;
+pub use observer::{ConnectionObserver, Observer, Progress};
 pub use quotas::{ConnectionLimits, ConnectionQuotas};
 pub use reply::{Call, FileRange, Reply, ReplyFuture, Response, ResponsePiece, Ticket};
 #[cfg(feature = "security")]

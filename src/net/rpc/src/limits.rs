@@ -7,7 +7,7 @@ use std::time::Duration;
 use milena_runtime::sync::{OwnedSemaphorePermit, Semaphore};
 use milena_runtime::{BoxFuture, Lane};
 
-use crate::{ConnectionDescriptors, ConnectionQuotas};
+use crate::{ConnectionDescriptors, ConnectionQuotas, Observer};
 
 /// The limits of one listener. All listeners of a node must share the same [`RequestMemory`].
 #[derive(Clone, Debug)]
@@ -47,6 +47,8 @@ pub struct Limits {
     pub drain: Duration,
     /// The lane of the connections' tasks.
     pub lane: Lane,
+    /// Is told of each step of each connection.
+    pub observer: Option<Arc<dyn Observer>>,
 }
 
 impl Default for Limits {
@@ -66,6 +68,7 @@ impl Default for Limits {
             upload_stall: Duration::from_secs(30),
             drain: Duration::from_secs(5),
             lane: Lane::Data,
+            observer: None,
         }
     }
 }

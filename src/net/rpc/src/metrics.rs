@@ -9,6 +9,7 @@ use milena_runtime::{Runtime, Shared};
 use milena_types::ErrorCode;
 use milena_wire::ApiKey;
 
+use crate::refused_versions::RefusedVersions;
 use crate::{Limits, Reply};
 
 const REQUESTS: Metric = Metric::counter(
@@ -62,6 +63,7 @@ pub struct ListenerMetrics {
     apis: Vec<ApiMetrics>,
     /// By API and error code. Only a response with an error takes the lock.
     errors: Shared<BTreeMap<(ApiKey, i16), u64>>,
+    pub(crate) refused_versions: Shared<RefusedVersions>,
 }
 
 #[derive(Default)]
@@ -86,6 +88,7 @@ impl ListenerMetrics {
             bytes_out: Counter::default(),
             apis: codes.map(|_| ApiMetrics::default()).collect(),
             errors: runtime.shared(BTreeMap::new()),
+            refused_versions: runtime.shared(RefusedVersions::default()),
         })
     }
 
@@ -125,6 +128,9 @@ impl ListenerMetrics {
             let labels = [listener, ("request", key.name()), ("error", &error)];
             report.add(&ERRORS, &labels, count);
         }
+
+        let refused = self.refused_versions.with_now(|all| all.clone());
+        refused.report_metrics(&self.name, report);
     }
 
     pub(crate) fn count_request(&self, key: ApiKey) {

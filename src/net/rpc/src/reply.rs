@@ -19,6 +19,7 @@ pub type ReplyFuture = BoxFuture<'static, Reply>;
 pub struct Call {
     pub(crate) answer: Answer,
     pub(crate) barrier: bool,
+    pub(crate) second_name: Option<&'static str>,
 }
 
 /// A reply, or a future for it. A ready reply needs no allocation.
@@ -33,6 +34,7 @@ impl Call {
         Call {
             answer: Answer::Ready(reply),
             barrier: false,
+            second_name: None,
         }
     }
 
@@ -42,6 +44,7 @@ impl Call {
         Call {
             answer: Answer::Waiting(reply),
             barrier: true,
+            second_name: None,
         }
     }
 
@@ -51,17 +54,28 @@ impl Call {
         Call {
             answer: Answer::Waiting(reply),
             barrier: false,
+            second_name: None,
         }
     }
 
     /// Wraps the future of the reply. A ready reply becomes a barrier; other calls keep their kind.
     pub fn map_reply(self, wrap: impl FnOnce(ReplyFuture) -> ReplyFuture) -> Call {
-        match self.answer {
-            Answer::Ready(reply) => Call::barrier(wrap(reply.ready())),
-            Answer::Waiting(reply) => Call {
-                answer: Answer::Waiting(wrap(reply)),
-                barrier: self.barrier,
-            },
+        let (reply, barrier) = match self.answer {
+            Answer::Ready(reply) => (reply.ready(), true),
+            Answer::Waiting(reply) => (reply, self.barrier),
+        };
+        Call {
+            answer: Answer::Waiting(wrap(reply)),
+            barrier,
+            second_name: self.second_name,
+        }
+    }
+
+    /// Tells the [`crate::Observer`] a name for the request that is more exact than its API's.
+    pub fn also_named(self, name: &'static str) -> Call {
+        Call {
+            second_name: Some(name),
+            ..self
         }
     }
 }

@@ -263,6 +263,7 @@ impl Node {
         let credentials: Arc<dyn Credentials> = Arc::new(BrokerCredentials(broker.clone()));
         let shared = Limits {
             descriptors: Some(self.descriptors.connections.clone()),
+            observer: self.monitor.observer(),
             ..limits(config, Lane::Data, quotas.clone())
         };
 
@@ -432,6 +433,7 @@ fn serve_controllers(
     let quotas = ConnectionQuotas::new(runtime, shared);
     let limits = Limits {
         replaces_idle: true,
+        observer: monitor.observer(),
         ..limits(config, Lane::Control, quotas)
     };
 

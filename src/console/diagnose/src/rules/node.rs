@@ -1,6 +1,7 @@
-//! What only Milena's nodes tell their clients: clocks, limits, file systems, certificates, and
-//! the services that they supervise.
+//! What only Milena's nodes tell their clients: clocks, limits, file systems, certificates,
+//! refused clients, and the services that they supervise.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use milena_types::Timestamp;
 
 use super::events::{RECENT, age};
 use crate::finding::Finding;
-use crate::text::{count, span};
+use crate::text::{count, list, quoted, span};
 
 /// Clocks may differ by this much.
 const SKEW_MAX: Duration = Duration::from_secs(2);
@@ -63,6 +64,7 @@ pub(crate) fn findings(node: &str, facts: &NodeFacts, now: Timestamp) -> Vec<Fin
     findings.extend(facts.clock.and_then(|reading| clock(node, reading)));
     findings.extend(open_files(node, facts));
     findings.extend(set_aside(node, facts));
+    findings.extend(refused_clients(node, facts, now));
 
     for used in facts.series("milena_limit_used") {
         findings.extend(limit(node, facts, used));
@@ -194,6 +196,41 @@ fn producers(node: &str, facts: &NodeFacts, client: &Sample) -> Option<Finding> 
         client.value
     );
     Some(finding.because(Some(cause)))
+}
+
+/// One finding for each client that has recently sent versions that the node does not support.
+fn refused_clients(node: &str, facts: &NodeFacts, now: Timestamp) -> Vec<Finding> {
+    let node_time = facts.clock.map_or(now, |reading| reading.theirs);
+
+    let mut clients: BTreeMap<_, BTreeSet<String>> = BTreeMap::new();
+    for refusal in facts.series("milena_refused_version_timestamp_seconds") {
+        if age(node_time, (refusal.value * 1000.0) as i64) <= RECENT {
+            let client = ["client_id", "host", "reason"].map(|name| label(refusal, name));
+            let request = format!(
+                "{} version {}",
+                label(refusal, "request"),
+                label(refusal, "version")
+            );
+            clients.entry(client).or_default().insert(request);
+        }
+    }
+
+    let mut findings = Vec::new();
+    for ([client_id, host, reason], requests) in clients {
+        let what = format!(
+            "{node} has recently refused {} of client {} at {host}",
+            list(requests),
+            quoted(client_id)
+        );
+        findings.push(if reason == "too_old" {
+            let advice = "upgrade the client's Kafka library to one that supports Kafka 4";
+            Finding::warning("client-too-old", what, advice)
+        } else {
+            let advice = "upgrade Milena, or set the client to an older version of Kafka";
+            Finding::warning("client-too-new", what, advice)
+        });
+    }
+    findings
 }
 
 fn service(node: &str, facts: &NodeFacts, ended: &Sample, now: Timestamp) -> Option<Finding> {

@@ -334,6 +334,25 @@ fn a_certificate_is_a_warning_in_its_last_30_days_and_an_error_after_them() {
 }
 
 #[test]
+fn a_refused_client_is_a_finding_for_ten_minutes() {
+    let found = |minutes_ago: i64| {
+        let refusal = Sample {
+            name: "milena_refused_version_timestamp_seconds".to_owned(),
+            labels: [("reason".to_owned(), "too_old".to_owned())].into(),
+            value: (NOW.get() / 1000 - minutes_ago * 60) as f64,
+        };
+        let facts = NodeFacts {
+            clock: None,
+            samples: vec![refusal],
+        };
+        codes(&node::findings("broker 1", &facts, NOW))
+    };
+
+    assert_eq!(found(9), ["client-too-old"]);
+    assert!(found(11).is_empty());
+}
+
+#[test]
 fn a_topic_whose_history_was_forgotten_takes_the_time_from_the_fenced_broker() {
     let info = topic_with(&[1, 2]);
     let fenced = event(10, EventKind::Fenced, None, "fenced");

@@ -283,5 +283,8 @@ async fn api_versions(
         },
         Admission::Answer(reply) => reply,
         Admission::Refuse(reason) => Reply::Close { reason },
+        Admission::RefuseVersion(refused) => Reply::Close {
+            reason: refused.to_string(),
+        },
     }
 }

@@ -75,6 +75,7 @@ pub fn security_keys() -> impl Iterator<Item = &'static Key> {
         "http.listeners",
         "milena.healing.",
         "milena.log.",
+        "milena.metrics.confluent.names",
         "milena.metrics.max.series",
         "milena.mirror.",
         "milena.registry.",

@@ -270,6 +270,10 @@ pub(super) static KEYS: &[Key] = &[
         "Whether /metrics on a metrics:// listener needs no login, even on a secured node. It shows \
          the names of topics and groups.",
     ),
+    key("milena.metrics.confluent.names", Kind::Boolean, Text("false"), Any).supported(
+        "Whether /metrics also has the names that Confluent's public dashboards and alerts use. \
+         The node then times the steps of each request.",
+    ),
     key(
         "milena.metrics.max.series",
         Kind::Int,

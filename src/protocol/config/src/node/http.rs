@@ -14,6 +14,8 @@ pub struct HttpConfig {
     pub metrics: Vec<Endpoint>,
     /// `milena.metrics.allow.anonymous`.
     pub allows_anonymous_metrics: bool,
+    /// `milena.metrics.confluent.names`.
+    pub has_confluent_names: bool,
     /// `milena.metrics.max.series`.
     pub max_series: usize,
     /// The addresses of the Schema Registry in `http.listeners`.
@@ -108,6 +110,7 @@ impl HttpConfig {
         Ok(HttpConfig {
             metrics,
             allows_anonymous_metrics: flag(settings, "milena.metrics.allow.anonymous"),
+            has_confluent_names: flag(settings, "milena.metrics.confluent.names"),
             max_series: size(settings, "milena.metrics.max.series"),
             registry,
             connect,

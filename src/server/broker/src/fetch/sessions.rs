@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use milena_metrics::Report;
+use milena_metrics::{Metric, Report};
 use milena_probe::{always, buggify, sometimes};
 use milena_runtime::{Runtime, Shared};
 use milena_security::Principal;
@@ -30,6 +30,15 @@ const SEARCH_PAUSE: Duration = Duration::from_secs(1);
 /// The most partitions in all sessions of consumers together. Each takes about 400 bytes and its
 /// name, and one request can name a million.
 const PARTITIONS_MAX: usize = 500_000;
+
+const SESSIONS: Metric = Metric::gauge(
+    "kafka_server_fetchsessioncache_numincrementalfetchsessions",
+    "The fetch sessions of consumers and followers.",
+);
+const EVICTIONS: Metric = Metric::counter(
+    "kafka_server_fetchsessioncache_incrementalfetchsessionevictions_total",
+    "Fetch sessions that were ended to make room for others.",
+);
 
 /// What happens to the partitions of a request after its response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -55,6 +64,7 @@ struct Sessions {
     consumer_partitions: usize,
     /// The number of sessions that were ever started. Ids can be used again.
     begun: u64,
+    evicted: u64,
     /// The partitions of ended sessions. They are dropped outside the lock, as that can take long.
     ended: Vec<SessionPartitions>,
     /// When the last search for a slot failed, and the value of the session that wanted it.
@@ -95,6 +105,7 @@ impl FetchSessions {
             kept: BTreeMap::new(),
             consumer_partitions: 0,
             begun: 0,
+            evicted: 0,
             ended: Vec::new(),
             failed_search: None,
         };
@@ -169,10 +180,17 @@ impl FetchSessions {
 
     /// Reports the use of both limits.
     pub(crate) fn report_metrics(&self, report: &mut Report) {
-        let (used, slots, partitions) = self.sessions.with_now(|sessions| {
+        let (used, slots, partitions, evicted) = self.sessions.with_now(|sessions| {
             let used = sessions.kept.len();
-            (used, sessions.slots, sessions.consumer_partitions)
+            (
+                used,
+                sessions.slots,
+                sessions.consumer_partitions,
+                sessions.evicted,
+            )
         });
+        report.add(&SESSIONS, &[], used);
+        report.add(&EVICTIONS, &[], evicted);
         report.add_limit("max.incremental.fetch.session.cache.slots", used, slots);
         report.add_limit("fetch.session.partitions", partitions, PARTITIONS_MAX);
     }
@@ -386,6 +404,7 @@ impl Sessions {
             let Some(id) = longest_unused(consumers, now) else {
                 return false;
             };
+            self.evicted += 1;
             self.end(id);
         }
 
@@ -415,6 +434,7 @@ impl Sessions {
         };
 
         sometimes!("a fetch session made room for another");
+        self.evicted += 1;
         self.end(id);
         true
     }
@@ -464,6 +484,7 @@ mod tests {
             kept: BTreeMap::new(),
             consumer_partitions: 0,
             begun: 0,
+            evicted: 0,
             ended: Vec::new(),
             failed_search: None,
         }

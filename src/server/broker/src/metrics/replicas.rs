@@ -55,6 +55,14 @@ const SET_ASIDE: Metric = Metric::counter(
 );
 
 const LOG_SIZE: Metric = Metric::gauge("kafka_log_log_size", "The bytes in the log of a replica.");
+const LOG_START: Metric = Metric::gauge(
+    "kafka_log_log_logstartoffset",
+    "The log start offset of a replica.",
+);
+const LOG_END: Metric = Metric::gauge(
+    "kafka_log_log_logendoffset",
+    "The log end offset of a replica.",
+);
 const ALL_LOGS_SIZE: Metric = Metric::gauge(
     "milena_log_size_bytes",
     "The bytes in the logs of all replicas on this broker.",
@@ -139,7 +147,7 @@ pub(super) async fn report(
         let is_compacted = settings.is_some_and(|settings| settings.cleanup_policy.compact);
         let reading = Reading::of(partition, runtime);
         totals.count(partition, &reading, is_compacted);
-        sizes.offer(reading.bytes, (&partition.name, reading.bytes));
+        sizes.offer(reading.bytes, (&partition.name, reading));
 
         if let Some(idle) = reading.transaction_idle {
             totals.late_transactions += usize::from(idle > late_after);
@@ -150,8 +158,18 @@ pub(super) async fn report(
     }
 
     totals.report(report, directories);
-    for (name, bytes) in sizes.finish(report, &[LOG_SIZE]) {
-        add_of_partition(report, &LOG_SIZE, name, bytes.into());
+
+    let has_offsets = server.http.has_confluent_names;
+    let mut of_logs = vec![LOG_SIZE];
+    if has_offsets {
+        of_logs.extend([LOG_START, LOG_END]);
+    }
+    for (name, reading) in sizes.finish(report, &of_logs) {
+        add_of_partition(report, &LOG_SIZE, name, reading.bytes.into());
+        if has_offsets {
+            add_of_partition(report, &LOG_START, name, reading.start_offset.into());
+            add_of_partition(report, &LOG_END, name, reading.end_offset.into());
+        }
     }
     for (name, idle) in transactions.finish(report, &[TRANSACTION_IDLE]) {
         add_of_partition(report, &TRANSACTION_IDLE, name, idle.as_secs_f64().into());
@@ -171,10 +189,13 @@ pub(super) fn age(earlier: Timestamp, now: Timestamp) -> Duration {
 }
 
 /// The values of one replica.
+#[derive(Clone, Copy)]
 struct Reading {
     is_leader: bool,
     follower_lag: i64,
     bytes: u64,
+    start_offset: i64,
+    end_offset: i64,
     is_damaged: bool,
     producers: usize,
     transaction_idle: Option<Duration>,
@@ -199,6 +220,8 @@ impl Reading {
             is_leader: state.replica.is_leader(),
             follower_lag: state.replica.follower_lag(),
             bytes,
+            start_offset: view.log_start_offset.offset().get(),
+            end_offset: view.log_end_offset.offset().get(),
             is_damaged: view.is_damaged(),
             producers: view.producers.count,
             transaction_idle: seen_at.map(|seen_at| age(seen_at, now.wall)),

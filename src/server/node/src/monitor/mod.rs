@@ -3,6 +3,7 @@
 //! They open before anything else, so that a probe gets an answer during a long recovery. The node
 //! hands over its parts as it starts them, and takes them back when it stops.
 
+mod confluent;
 mod health;
 mod lanes;
 mod login;
@@ -19,11 +20,13 @@ use std::sync::Arc;
 use milena_config::{Endpoint, HttpConfig, ServerConfig};
 use milena_history::NodeMetrics;
 use milena_http::{Protection, Server};
+use milena_rpc::Observer;
 use milena_runtime::sync::oneshot;
 use milena_runtime::{Lane, Runtime, Shared};
 
 use crate::error::StartError;
 use crate::security::NodeSecurity;
+use confluent::ConfluentMetrics;
 use lanes::Jobs;
 use login::UserLogins;
 use parts::Parts;
@@ -47,6 +50,7 @@ pub struct Monitor {
     servers: Vec<Server>,
     scheme: &'static str,
     logins: UserLogins,
+    observer: Option<Arc<dyn Observer>>,
 }
 
 impl Monitor {
@@ -63,6 +67,7 @@ impl Monitor {
             servers: Vec::new(),
             scheme: "http",
             logins: UserLogins::None,
+            observer: None,
         };
         if config.http.metrics.is_empty() {
             return Ok(monitor);
@@ -72,7 +77,10 @@ impl Monitor {
         let protection = login::protection(runtime, config, &monitor.logins).await?;
         monitor.scheme = protection.scheme();
 
-        let scraper = Scraper::new(config, protection.tls.clone(), process);
+        let confluent = ConfluentMetrics::new(runtime, config);
+        monitor.observer = confluent.as_ref().map(ConfluentMetrics::observer);
+
+        let scraper = Scraper::new(config, protection.tls.clone(), process, confluent);
         let routes = Arc::new(Routes::new(runtime, config, &monitor.parts, scraper));
 
         let descriptors = milena_open_files::http_connections(runtime.storage.descriptor_limit());
@@ -102,6 +110,11 @@ impl Monitor {
         self.scheme
     }
 
+    /// The observer for the node's Kafka listeners, if the metrics need one.
+    pub(crate) fn observer(&self) -> Option<Arc<dyn Observer>> {
+        self.observer.clone()
+    }
+
     /// Tells the listeners about a step of the node.
     pub(crate) fn update(&self, change: impl FnOnce(&mut Parts)) {
         self.parts.with_now(change);
@@ -109,7 +122,7 @@ impl Monitor {
 
     /// Collects the node's metrics for clients. That needs no listener.
     pub(crate) fn node_metrics(&self, runtime: &Runtime, config: &ServerConfig) -> NodeMetrics {
-        let scraper = Arc::new(Scraper::new(config, None, self.process.clone()));
+        let scraper = Arc::new(Scraper::new(config, None, self.process.clone(), None));
         let jobs = Arc::new(Jobs::new(runtime, "questions for metrics", QUESTIONS_MAX));
         let parts = self.parts.clone();
 

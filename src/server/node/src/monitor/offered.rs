@@ -3,8 +3,9 @@
 use milena_history::Sample;
 use milena_metrics::Report;
 
-/// The metrics that a client can ask for. None of them names a group or a client. The reason of a
-/// failure may name a partition, as DescribeLogDirs does with the same permission.
+/// The metrics that a client can ask for. None of them names a group, and only a client that causes
+/// trouble is named. The reason of a failure may name a partition, as DescribeLogDirs does with the
+/// same permission.
 const OFFERED: &[&str] = &[
     "milena_limit_used",
     "milena_limit_max",
@@ -27,6 +28,7 @@ const OFFERED: &[&str] = &[
     "kafka_log_logcleanermanager_uncleanable_partitions_count",
     "milena_remote_copy_wait_seconds",
     "milena_producer_state_client_entries",
+    "milena_refused_version_timestamp_seconds",
     "milena_remote_store_failing",
     "milena_remote_stalled_partitions",
     "milena_remote_damaged_downloads_total",

@@ -8,6 +8,7 @@ use milena_metrics::{Metric, Report};
 use milena_tls::{Expiry, TlsAcceptor};
 use milena_types::NodeId;
 
+use super::confluent::ConfluentMetrics;
 use super::health;
 use super::parts::Parts;
 
@@ -29,6 +30,7 @@ pub(super) struct Scraper {
     max_series: usize,
     https: Option<TlsAcceptor>,
     process: ProcessMetrics,
+    confluent: Option<ConfluentMetrics>,
 }
 
 impl Scraper {
@@ -36,6 +38,7 @@ impl Scraper {
         config: &ServerConfig,
         https: Option<TlsAcceptor>,
         process: ProcessMetrics,
+        confluent: Option<ConfluentMetrics>,
     ) -> Scraper {
         let roles = match (config.roles.broker, config.roles.controller) {
             (true, true) => "broker,controller",
@@ -48,6 +51,7 @@ impl Scraper {
             max_series: config.http.max_series,
             https,
             process,
+            confluent,
         }
     }
 
@@ -91,6 +95,9 @@ impl Scraper {
         }
         if let Some(broker) = &parts.broker {
             broker.report_metrics(&mut report).await;
+        }
+        if let Some(confluent) = &self.confluent {
+            confluent.add_to(&mut report, parts);
         }
 
         report

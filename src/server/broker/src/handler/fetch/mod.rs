@@ -75,6 +75,14 @@ impl Client {
         }
     }
 
+    /// What Kafka's metrics call its requests.
+    fn request_name(&self) -> &'static str {
+        match self {
+            Client::Consumer(_) => "FetchConsumer",
+            Client::Follower(_) => "FetchFollower",
+        }
+    }
+
     fn role(&self) -> Role {
         match self {
             Client::Consumer(consumer) => Role::Consumer(consumer.isolation),
@@ -120,6 +128,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             version: request.version,
         }),
     };
+    let name = client.request_name();
     let account = match client {
         Client::Follower(_) => None,
         Client::Consumer(_) => broker.quotas.consumer_account(&request),
@@ -154,7 +163,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     // answers immediately
     if is_enough(&results, &fetch, &remote) || buggify!("fetch: answered before there is enough") {
         let reply = respond(broker, &connection.listener, ticket, fetch, results).await;
-        return Call::ready(reply);
+        return Call::ready(reply).also_named(name);
     }
 
     // A consumer with a short wait would never see the answer of a distant store.
@@ -186,6 +195,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
         respond(&broker, &connection.listener, ticket, fetch, results).await
     }))
+    .also_named(name)
 }
 
 /// Waits until a partition has changed, or the object store has answered.
