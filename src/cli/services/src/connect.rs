@@ -51,8 +51,12 @@ pub struct RunConnect {
     child: bool,
 }
 
-fn worker_config(settings: Vec<Setting>) -> Result<WorkerConfig, Problem> {
-    WorkerConfig::with_sources(settings, Arc::new(LocalSources)).map_err(|error| error.to_string())
+fn worker_config(
+    settings: Vec<Setting>,
+    registry: Option<String>,
+) -> Result<WorkerConfig, Problem> {
+    WorkerConfig::with_registry(settings, Arc::new(LocalSources), registry)
+        .map_err(|error| error.to_string())
 }
 
 /// The worker of a node: the file that `milena.connect.config` names, with the node's listeners and
@@ -72,7 +76,9 @@ pub(crate) fn of_node(node: &Settings) -> Result<WorkerConfig, Problem> {
         });
     }
 
-    let mut config = worker_config(settings)?;
+    // Converters get the address alone. The node's login would let any connector change schemas.
+    let registry = child::sibling_url(&http, &http.registry, None);
+    let mut config = worker_config(settings, registry.map(|url| url.to_string()))?;
     config.listeners = http.connect;
     Ok(config)
 }
@@ -104,7 +110,7 @@ impl RunConnect {
             for text in &self.settings {
                 settings.push(parse_set(text).map_err(|error| error.to_string())?);
             }
-            worker_config(settings)?
+            worker_config(settings, None)?
         };
 
         config.own_secrets.extend(own_secrets::recorded());

@@ -52,6 +52,21 @@ pub trait Source: Send {
     fn monitor(&self) -> Option<Box<dyn Monitor>> {
         None
     }
+
+    /// How far a long job, such as a snapshot, has come. The runtime asks after each poll, and
+    /// shows the answer in the task's status. `None` keeps the last one.
+    fn take_progress(&mut self) -> Option<Progress> {
+        None
+    }
+}
+
+/// The state of a long job, as one line for people.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Progress {
+    /// The job goes on.
+    Ongoing(String),
+    /// The job has ended. This line also goes into the task's log.
+    Done(String),
 }
 
 /// The topics of the worker's cluster, as the consumer of a connector may read them.

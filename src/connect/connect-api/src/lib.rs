@@ -68,7 +68,8 @@ mod value;
 
 pub use config::{Config, Importance, Key, KeyType, Problem};
 pub use connector::{
-    Batch, Context, Offsets, Open, Opening, Ownership, Plugin, Sink, Source, SourceOffset, Topics,
+    Batch, Context, Offsets, Open, Opening, Ownership, Plugin, Progress, Sink, Source,
+    SourceOffset, Topics,
 };
 pub use error::{Error, Result};
 pub use monitor::{Measurement, Monitor};

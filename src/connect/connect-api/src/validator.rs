@@ -12,10 +12,18 @@ pub trait Validator: Send + Sync {
     /// Tries the configuration against the other system, and changes nothing there.
     ///
     /// The worker calls it for a request to validate, and only if it has found no other problem.
+    /// It also calls it when a task waits long, to tell a slow system from a lost one.
     /// The context has no offsets. The worker drops the future if it takes too long.
     fn validate(&self, context: Context) -> BoxFuture<'static, Vec<Problem>> {
         let _ = context;
         Box::pin(async { Vec::new() })
+    }
+
+    /// What a new connector with a valid configuration would run into, or do to the other system.
+    /// Each text says how to avoid that. The worker calls it after [`Validator::validate`].
+    fn cautions(&self, context: Context) -> BoxFuture<'static, crate::Result<Vec<String>>> {
+        let _ = context;
+        Box::pin(async { Ok(Vec::new()) })
     }
 
     /// Whether the connector reads `key`, which is not among its

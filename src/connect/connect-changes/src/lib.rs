@@ -15,3 +15,4 @@ pub mod layout;
 pub mod marks;
 pub mod names;
 pub mod settings;
+pub mod tally;

@@ -5,13 +5,16 @@ use milena_text::pattern::{self, Pattern, expand_quotes};
 
 const MAX_TOPIC_NAME_BYTES: usize = 249;
 
+/// What [`pattern`] puts before its text.
+pub const FLAGS: &str = "(?Ud)";
+
 /// A regular expression for a whole name, in any case.
 ///
 /// Case and classes such as `\w` cover all of Unicode (the flag `U`), and `.` stops only at `\n`
 /// (the flag `d`). Debezium sets neither flag, but stored connectors rely on both: without them, a
 /// list could stop hiding a column or capturing a table, and nobody would be told.
 pub fn pattern(text: &str) -> Result<Pattern, String> {
-    Pattern::ignoring_case(&format!("(?Ud){}", text.trim()))
+    Pattern::ignoring_case(&format!("{FLAGS}{}", text.trim()))
         .map_err(|error| format!("not a supported regular expression: {error}"))
 }
 

@@ -95,6 +95,22 @@ impl Selection {
         )
     }
 
+    /// A sentence for each item of the include list that none of the `captured` tables matches.
+    pub fn missing_tables(&self, captured: &[String]) -> Vec<String> {
+        let mut missing = Vec::new();
+        for pattern in &self.tables.include {
+            if captured.iter().all(|id| pattern.matches(id) == Ok(false)) {
+                let written = pattern.as_str().trim_start_matches(names::FLAGS);
+                missing.push(format!("The database has no table that matches {written}"));
+            }
+        }
+
+        if captured.is_empty() && missing.is_empty() {
+            missing.push("The database has no table to capture".to_owned());
+        }
+        missing
+    }
+
     pub fn captures(&self, namespace: &str, table: &str) -> Result<bool, Undecided> {
         Ok(self.namespaces.accepts(namespace)?
             && self.tables.accepts(&format!("{namespace}.{table}"))?)

@@ -15,7 +15,7 @@ use crate::inner::Inner;
 use crate::own_secrets::path_in_url;
 use crate::secrets::Resolved;
 use crate::security::Role;
-use crate::settings::{ALLOWED_PATHS, WorkerConfig};
+use crate::settings::{ALLOWED_PATHS, WorkerConfig, add_registry};
 
 /// The kernel shows the environment, the memory and the open files of each process here.
 const SYSTEM_PATHS: [&str; 2] = ["/proc", "/sys"];
@@ -114,6 +114,8 @@ impl Inner {
     /// its problems.
     pub async fn resolve(&self, written: &Config) -> Resolved {
         let mut resolved = self.config.providers.fetch(&self.runtime, written).await;
+        add_registry(&mut resolved.config, self.config.registry.as_deref());
+
         for (key, path) in self.paths_in(&resolved.config) {
             // Other errors may be over when the task starts, or concern only this worker's machine.
             if let Err(error) = self.confined.storage.check_path(&path).await

@@ -146,9 +146,17 @@ impl Reports {
             self.is_urgent |= status.state != state || status.trace != trace;
             status.state = state;
             status.trace = trace;
+            status.progress = None;
         }
         if matches!(state, Phase::Paused | Phase::Failed) {
             self.end_failures(id);
+        }
+    }
+
+    pub fn set_progress(&mut self, id: &TaskId, progress: String) {
+        if let Some(status) = self.tasks.get_mut(id) {
+            status.progress = Some(progress);
+            self.has_changed = true;
         }
     }
 

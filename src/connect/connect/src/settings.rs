@@ -7,7 +7,7 @@ use milena_access::ClusterLogin;
 use milena_client::{HostPort, SecuritySettings, TopicName};
 use milena_config::{ConfigSources, Endpoint, HttpConfig, Origin, Setting, Settings, broker_key};
 use milena_connect_api::{Config, Error, Key, KeyType, Problem};
-use milena_connect_convert::{Converter, DEFAULT_HEADER_CONVERTER};
+use milena_connect_convert::{Converter, DEFAULT_HEADER_CONVERTER, Role, find_class};
 
 use crate::clients::{self, ClientSettings};
 use crate::own_secrets::OwnSecrets;
@@ -123,6 +123,8 @@ pub struct WorkerConfig {
     /// What no connector may reach. It starts with the files that the settings come from or name.
     pub own_secrets: OwnSecrets,
     pub(crate) values: Config,
+    /// The registry of the converters that name none.
+    pub(crate) registry: Option<String>,
     pub(crate) http: HttpConfig,
     pub(crate) providers: Providers,
     pub(crate) group: String,
@@ -150,6 +152,16 @@ impl WorkerConfig {
         settings: Vec<Setting>,
         sources: Arc<dyn ConfigSources + Send + Sync>,
     ) -> Result<WorkerConfig, StartError> {
+        WorkerConfig::with_registry(settings, sources, None)
+    }
+
+    /// Like [`WorkerConfig::with_sources`]. `registry` is the URL for the converters that need one
+    /// and name none, in the worker and in its connectors.
+    pub fn with_registry(
+        settings: Vec<Setting>,
+        sources: Arc<dyn ConfigSources + Send + Sync>,
+        registry: Option<String>,
+    ) -> Result<WorkerConfig, StartError> {
         let providers = Providers::new(&settings, sources).map_err(StartError)?;
         let mut own_secrets = OwnSecrets::default();
         for setting in &settings {
@@ -165,16 +177,24 @@ impl WorkerConfig {
         let resolved = providers.resolve(&written);
         let config = match resolved.problems.first() {
             Some(problem) => Err(problem.clone().into()),
-            None => WorkerConfig::of(resolved.config.with_defaults(KEYS), providers, own_secrets),
+            None => WorkerConfig::of(
+                resolved.config.with_defaults(KEYS),
+                providers,
+                own_secrets,
+                registry,
+            ),
         };
         config.map_err(|error| StartError(resolved.secrets.hide(&error.to_string())))
     }
 
     fn of(
-        values: Config,
+        mut values: Config,
         providers: Providers,
         mut own_secrets: OwnSecrets,
+        registry: Option<String>,
     ) -> Result<WorkerConfig, Error> {
+        add_registry(&mut values, registry.as_deref());
+
         let mut problems = values.problems("", KEYS);
         problems.extend(unsupported_extensions(&values));
         problems.extend(misspelt_allowed_paths(&values));
@@ -227,6 +247,7 @@ impl WorkerConfig {
             rebalance_timeout: millis("rebalance.timeout.ms")?,
             shutdown_timeout: millis("task.shutdown.graceful.timeout.ms")?,
             exactly_once: is(&values, "exactly.once.source.support", "enabled"),
+            registry,
             values,
         };
 
@@ -254,6 +275,22 @@ impl WorkerConfig {
             Some("group.id must have 1 to 1000 bytes")
         } else {
             None
+        }
+    }
+}
+
+/// Gives `registry` to the converters of `config` that need one and name none.
+pub(crate) fn add_registry(config: &mut Config, registry: Option<&str>) {
+    const URL: &str = "schema.registry.url";
+
+    let Some(registry) = registry else { return };
+    for converter in ["key.converter", "value.converter"] {
+        let class = config
+            .get(converter)
+            .and_then(|name| find_class(Role::Converter, name));
+        if class.is_some_and(|class| class.keys.iter().any(|key| key.name == URL)) {
+            let url = config.0.entry(format!("{converter}.{URL}"));
+            url.or_insert_with(|| registry.to_owned());
         }
     }
 }

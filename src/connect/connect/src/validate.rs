@@ -15,6 +15,7 @@ use crate::topic_creation::{TopicCreation, whole_match};
 
 /// This is less than clients wait for an answer.
 const TRY_TIMEOUT: Duration = Duration::from_secs(20);
+const CAUTIONS_TIMEOUT: Duration = Duration::from_secs(10);
 const NAME_BYTES_MAX: usize = 255;
 
 /// All problems, with variables in place of provided values.
@@ -71,14 +72,7 @@ pub(crate) async fn try_out(worker: &Inner, plugin: &Plugin, config: &Config) ->
         return Vec::new();
     };
     let resolved = worker.config.providers.fetch(&worker.runtime, config).await;
-    let context = Context {
-        runtime: worker.runtime_for(config).clone(),
-        connector: config.get("name").unwrap_or_default().to_owned(),
-        task: 0,
-        tasks: 1,
-        config: with_defaults(plugin, resolved.config),
-        offsets: Vec::new(),
-    };
+    let context = trial_context(worker, plugin, config, resolved.config);
 
     let validation = validator.validate(context);
     let Ok(mut problems) = worker.runtime.timeout(TRY_TIMEOUT, validation).await else {
@@ -93,6 +87,40 @@ pub(crate) async fn try_out(worker: &Inner, plugin: &Plugin, config: &Config) ->
         problem.message = resolved.secrets.hide(&problem.message);
     }
     problems
+}
+
+/// What a new connector with the valid `config` would run into, or do to the other system.
+pub(crate) async fn cautions(worker: &Inner, plugin: &Plugin, config: &Config) -> Vec<String> {
+    let name = config.get("name").unwrap_or_default();
+    let is_new = worker
+        .configs
+        .with(|configs| !configs.connectors.contains_key(name));
+    let Some(validator) = worker.plugins.validator(plugin).filter(|_| is_new) else {
+        return Vec::new();
+    };
+    let resolved = worker.config.providers.fetch(&worker.runtime, config).await;
+    let context = trial_context(worker, plugin, config, resolved.config);
+
+    let cautions = match worker
+        .runtime
+        .timeout(CAUTIONS_TIMEOUT, validator.cautions(context))
+        .await
+    {
+        Ok(found) => found.unwrap_or_else(|error| vec![error.to_string()]),
+        Err(_) => vec!["The connector's system was too slow for all checks".to_owned()],
+    };
+    Vec::from_iter(cautions.iter().map(|text| resolved.secrets.hide(text)))
+}
+
+fn trial_context(worker: &Inner, plugin: &Plugin, written: &Config, resolved: Config) -> Context {
+    Context {
+        runtime: worker.runtime_for(written).clone(),
+        connector: written.get("name").unwrap_or_default().to_owned(),
+        task: 0,
+        tasks: 1,
+        config: with_defaults(plugin, resolved),
+        offsets: Vec::new(),
+    }
 }
 
 fn name_problem(name: &str) -> Option<Problem> {

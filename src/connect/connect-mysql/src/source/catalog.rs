@@ -62,6 +62,15 @@ pub async fn declaration(
     Ok(Statement::parse(create, &session).declaration().cloned())
 }
 
+/// The rows of a table according to the server's statistics; 0 if there are none.
+pub async fn estimated_rows(connection: &mut Connection, name: &TableName) -> Result<u64> {
+    let table = [Cell::from(&name.database), Cell::from(&name.name)];
+    let sql = "SELECT CAST(table_rows AS CHAR) FROM information_schema.tables \
+               WHERE table_schema = ? AND table_name = ?";
+    let cell = connection.select(sql, &table).await?.concat().pop();
+    Ok(cell.and_then(|rows| rows.parse().ok()).unwrap_or(0))
+}
+
 /// The columns that the user may see. A table that does not exist has none.
 pub async fn definition(connection: &mut Connection, name: &TableName) -> Result<Definition> {
     let table = [Cell::from(&name.database), Cell::from(&name.name)];

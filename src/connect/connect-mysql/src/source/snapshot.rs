@@ -8,6 +8,7 @@ use milena_connect_api::{Error, Record, Result, Value};
 use milena_connect_changes::events::Event;
 use milena_connect_changes::marks::Marks;
 use milena_connect_changes::names::matches_any;
+use milena_connect_changes::tally::Tally;
 use milena_runtime::Runtime;
 
 use super::catalog;
@@ -37,6 +38,7 @@ pub struct Snapshot {
     marks: Marks,
     /// The session that holds the lock of the mode `extended`.
     _lock: Option<Connection>,
+    pub tally: Tally,
     pub is_complete: bool,
 }
 
@@ -45,7 +47,6 @@ struct Reading {
     statement: Statement,
     /// For each column of the query, its position in the table.
     columns: Vec<Option<usize>>,
-    has_rows: bool,
 }
 
 /// A table was dropped or altered after the snapshot began, so a new snapshot will succeed.
@@ -160,6 +161,7 @@ impl Snapshot {
 
         let snapshot = Snapshot {
             settings: settings.clone(),
+            tally: Tally::new(waiting.len()),
             waiting,
             reading: None,
             marks: Marks::default(),
@@ -197,6 +199,9 @@ impl Snapshot {
                         place,
                     ));
                 }
+
+                let estimated_rows = catalog::estimated_rows(connection, &table).await?;
+                self.tally.start_table(table.id(), estimated_rows);
                 self.reading = Some(Reading::start(&self.settings, connection, &table).await?);
                 continue;
             };
@@ -208,8 +213,7 @@ impl Snapshot {
             };
 
             bytes += row.iter().map(Cell::bin_len).sum::<u64>() as usize;
-            let starts_table = !reading.has_rows;
-            reading.has_rows = true;
+            let starts_table = self.tally.add_row();
             let record = reading.record(row, events, place)?;
             records.extend(self.marks.push(record, starts_table));
         }
@@ -269,7 +273,6 @@ impl Reading {
             table,
             statement,
             columns,
-            has_rows: false,
         })
     }
 

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_connect_api::{Batch, BoxFuture, Context, Offsets, Record, Result, Source, Topics};
+use milena_connect_api::{
+    Batch, BoxFuture, Context, Offsets, Progress, Record, Result, Source, Topics,
+};
 use milena_connect_changes::events::{now_micros, run_id};
 use milena_connect_tables::keys::invalid;
 use milena_runtime::Runtime;
@@ -48,6 +50,7 @@ pub struct Task {
     /// Records and the position after them, until the tables at that position are committed.
     held: Option<(Vec<Record>, Position)>,
     stage: Stage,
+    progress: Option<Progress>,
 }
 
 impl Task {
@@ -148,6 +151,7 @@ impl Task {
             unsent: Offsets::new(),
             held: None,
             stage,
+            progress: None,
         })
     }
 
@@ -199,6 +203,7 @@ impl Task {
                 place.now = now_micros(&self.runtime);
                 let records = snapshot.read(connection, events, place).await?;
 
+                self.progress = Some(snapshot.tally.progress(snapshot.is_complete));
                 if snapshot.is_complete {
                     tracing::info!(
                         "The snapshot of MySQL at {} is complete",
@@ -252,6 +257,10 @@ impl Source for Task {
 
     fn poll(&mut self) -> BoxFuture<'_, Result<Batch>> {
         Box::pin(self.next())
+    }
+
+    fn take_progress(&mut self) -> Option<Progress> {
+        self.progress.take()
     }
 }
 

@@ -2,11 +2,12 @@
 //! right to read its log. It changes nothing.
 
 use milena_connect_api::{BoxFuture, Config, Context, Problem, Result, Validator};
+use milena_connect_tables::keys::invalid;
 use milena_runtime::Runtime;
 
-use super::keys;
 use super::server::{Server, look_at};
 use super::settings::Settings;
+use super::{catalog, keys};
 
 pub const CLASS: &str = "io.debezium.connector.mysql.MySqlConnector";
 
@@ -32,6 +33,17 @@ impl Validator for SourceValidator {
                     format!("Unable to connect: {error}"),
                 )],
             }
+        })
+    }
+
+    fn cautions(&self, context: Context) -> BoxFuture<'static, Result<Vec<String>>> {
+        Box::pin(async move {
+            let settings = Settings::read(&context.config).map_err(invalid)?;
+            let mut server = Server::open(&context.runtime, &settings).await?;
+            let captured = catalog::tables(&mut server.connection, &settings).await?;
+
+            let ids = Vec::from_iter(captured.iter().map(|table| table.id()));
+            Ok(settings.capture.selection.missing_tables(&ids))
         })
     }
 

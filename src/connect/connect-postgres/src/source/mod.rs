@@ -31,7 +31,8 @@ use std::time::Duration;
 
 pub use fuzz::decode_untrusted;
 use milena_connect_api::{
-    Batch, BoxFuture, Context, Error, Monitor, Offsets, Open, Plugin, Result, Source, SourceOffset,
+    Batch, BoxFuture, Context, Error, Monitor, Offsets, Open, Plugin, Progress, Result, Source,
+    SourceOffset,
 };
 use milena_connect_changes::events::{now_micros, run_id};
 use milena_probe::reachable;
@@ -88,6 +89,7 @@ struct Task {
     /// `None` if the task reads no changes.
     log: Option<LogId>,
     stage: Stage,
+    progress: Option<Progress>,
 }
 
 impl Task {
@@ -124,6 +126,7 @@ impl Task {
             position: Position::default(),
             log: None,
             stage: Stage::BeforeStream(None),
+            progress: None,
         };
         task.prepare(stored, None).await?;
         Ok(task)
@@ -276,6 +279,7 @@ impl Task {
                     .read(&mut self.connection, events, POLL_TIME)
                     .await?;
 
+                self.progress = Some(snapshot.tally.progress(snapshot.is_complete));
                 if snapshot.is_complete {
                     tracing::info!(
                         "The snapshot of the database {} is complete",
@@ -337,6 +341,10 @@ impl Task {
 impl Source for Task {
     fn poll(&mut self) -> BoxFuture<'_, Result<Batch>> {
         Box::pin(self.next())
+    }
+
+    fn take_progress(&mut self) -> Option<Progress> {
+        self.progress.take()
     }
 
     fn committed<'a>(&'a mut self, offsets: &'a Offsets) -> BoxFuture<'a, Result<()>> {

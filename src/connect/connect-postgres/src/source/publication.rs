@@ -286,7 +286,7 @@ fn add_ancestors(ancestors: &mut BTreeSet<u32>, parents: &BTreeMap<u32, Vec<u32>
 }
 
 /// A list for a warning, or `None` without tables.
-fn names<'a>(tables: impl Iterator<Item = &'a Relation>) -> Option<String> {
+pub fn names<'a>(tables: impl Iterator<Item = &'a Relation>) -> Option<String> {
     let mut names: Vec<String> = tables
         .map(|table| format!("{}.{}", table.schema, table.name))
         .collect();

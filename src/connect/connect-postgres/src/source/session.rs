@@ -2,9 +2,13 @@
 
 use milena_connect_api::{Error, Result};
 use milena_runtime::Runtime;
+use postgres_protocol::escape::escape_identifier;
 
 use super::settings::Settings;
 use crate::connection::{Connection, Login};
+use crate::frame::{self, Failure};
+
+const INSUFFICIENT_PRIVILEGE: &str = "42501";
 
 /// The first version with publications.
 const OLDEST_VERSION: u32 = 10;
@@ -29,7 +33,8 @@ pub async fn for_queries(runtime: &Runtime, settings: &Settings) -> Result<Conne
         .await?;
     if settings.capture.snapshot.then_streams && level != "logical" {
         return Err(Error::Fatal(format!(
-            "Postgres has wal_level={level}, but reading changes needs wal_level=logical"
+            "Postgres has wal_level={level}, but reading changes needs wal_level=logical: run \
+             `ALTER SYSTEM SET wal_level = logical`, and restart Postgres"
         )));
     }
     Ok(connection)
@@ -42,7 +47,14 @@ pub async fn for_replication(runtime: &Runtime, settings: &Settings) -> Result<C
     login
         .parameters
         .push(("replication", "database".to_owned()));
-    let mut connection = open(runtime, &login).await?;
+    let mut connection = match open(runtime, &login).await {
+        Err(Failure::Refused { code, message }) if code == INSUFFICIENT_PRIVILEGE => {
+            let user = escape_identifier(&login.user);
+            let message = format!("{message}: run `ALTER ROLE {user} REPLICATION`");
+            return Err(Failure::Refused { code, message }.into());
+        }
+        opened => opened?,
+    };
 
     // From version 18 on, a warning is the only sign of a missing publication.
     connection
@@ -51,7 +63,7 @@ pub async fn for_replication(runtime: &Runtime, settings: &Settings) -> Result<C
     Ok(connection)
 }
 
-async fn open(runtime: &Runtime, login: &Login) -> Result<Connection> {
+async fn open(runtime: &Runtime, login: &Login) -> frame::Result<Connection> {
     let mut connection = Connection::open(runtime, login).await?;
     connection.query(NO_TIMEOUTS).await?;
     Ok(connection)

@@ -8,6 +8,7 @@ use milena_connect_api::{Error, Record, Result, Value};
 use milena_connect_changes::events::Event;
 use milena_connect_changes::marks::Marks;
 use milena_connect_changes::names::matches_any;
+use milena_connect_changes::tally::Tally;
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 
 use super::events::{Events, Place};
@@ -27,6 +28,7 @@ pub struct Snapshot {
     reading: Option<Reading>,
     marks: Marks,
     pub place: Place,
+    pub tally: Tally,
     pub is_complete: bool,
 }
 
@@ -34,7 +36,6 @@ struct Reading {
     table: Table,
     /// For each column of the query, its position in the table.
     columns: Vec<Option<usize>>,
-    has_rows: bool,
 }
 
 /// A table was dropped or altered after the snapshot began, so a new snapshot will succeed.
@@ -92,6 +93,7 @@ impl Snapshot {
         Ok(Snapshot {
             settings: settings.clone(),
             publication: Publication::read(connection, settings).await?,
+            tally: Tally::new(tables.len()),
             waiting: tables.into(),
             reading: None,
             marks: Marks::default(),
@@ -141,8 +143,7 @@ impl Snapshot {
                 Frame { tag: b'D', body } => {
                     bytes += body.len();
                     let record = reading.record(&body, events, &self.place)?;
-                    let starts_table = !reading.has_rows;
-                    reading.has_rows = true;
+                    let starts_table = self.tally.add_row();
                     records.extend(self.marks.push(record, starts_table));
                 }
                 Frame { tag: b'Z', .. } => self.reading = None,
@@ -154,7 +155,7 @@ impl Snapshot {
     }
 
     async fn start_table(
-        &self,
+        &mut self,
         connection: &mut Connection,
         mut relation: Relation,
     ) -> Result<Reading> {
@@ -181,10 +182,10 @@ impl Snapshot {
         // The empty query takes the lock. A table that was rewritten before would look empty to
         // this transaction.
         let sql = format!(
-            "{select} LIMIT 0; SELECT relfilenode <> pg_relation_filenode(oid) FROM pg_class \
-             WHERE oid = {oid}"
+            "{select} LIMIT 0; SELECT relfilenode <> pg_relation_filenode(oid), \
+             reltuples::int8 FROM pg_class WHERE oid = {oid}"
         );
-        let [is_rewritten] = connection.row(&sql).await.map_err(outdated)?;
+        let [is_rewritten, estimated_rows] = connection.row(&sql).await.map_err(outdated)?;
         if is_rewritten == "t" {
             return Err(Error::Retriable(format!(
                 "The table {name} was rewritten during the snapshot"
@@ -207,10 +208,12 @@ impl Snapshot {
             }
         };
         connection.start(&query).await?;
+
+        self.tally
+            .start_table(table.definition.id(), estimated_rows.parse().unwrap_or(0));
         Ok(Reading {
             table,
             columns: Vec::new(),
-            has_rows: false,
         })
     }
 }

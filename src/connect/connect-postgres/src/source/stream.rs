@@ -28,6 +28,7 @@ const PAUSE: Duration = Duration::from_millis(3);
 const LINGER: Duration = Duration::from_millis(100);
 /// The server is asked for an answer every second.
 const MAX_SILENCE: Duration = Duration::from_secs(120);
+const OBJECT_IN_USE: &str = "55006";
 
 /// Why a stream cannot go on.
 pub enum Stop {
@@ -355,7 +356,14 @@ async fn start_replication(
 
     let command = format!("START_REPLICATION SLOT {slot} LOGICAL {lsn} ({options})");
     connection.start(&command).await?;
-    if connection.next().await?.tag != b'W' {
+    let answer = match connection.next().await {
+        Err(Failure::Refused { code, message }) if code == OBJECT_IN_USE => {
+            let message = format!("{message}; each connector needs its own slot.name");
+            return Err(Failure::Refused { code, message }.into());
+        }
+        answer => answer?,
+    };
+    if answer.tag != b'W' {
         return Err(Failure::malformed().into());
     }
     connection.returns_notices = true;

@@ -1,11 +1,19 @@
-//! What a request to validate tries for the source: the logins that a task would make. It creates
-//! nothing.
+//! What a request to validate tries for the source: the logins that a task would make, its slot
+//! and its tables. It creates nothing.
+
+use std::collections::BTreeSet;
 
 use milena_connect_api::{BoxFuture, Config, Context, Problem, Result, Validator};
+use milena_connect_changes::names::matches;
 use milena_runtime::Runtime;
+use postgres_protocol::escape::escape_literal;
 
+use super::pgoutput::Relation;
+use super::publication::names;
 use super::settings::Settings;
-use super::{CLASS, keys, session};
+use super::{CLASS, catalog, keys, session, slot};
+use crate::connection::Connection;
+use crate::qualified;
 
 pub struct SourceValidator;
 
@@ -32,6 +40,10 @@ impl Validator for SourceValidator {
         })
     }
 
+    fn cautions(&self, context: Context) -> BoxFuture<'static, Result<Vec<String>>> {
+        Box::pin(cautions(context))
+    }
+
     fn check_submitted(&self, config: &Config) -> Vec<Problem> {
         keys::refusals_on_submission(config)
     }
@@ -47,4 +59,89 @@ async fn log_in(runtime: &Runtime, settings: &Settings) -> Result<()> {
         session::for_replication(runtime, settings).await?;
     }
     Ok(())
+}
+
+async fn cautions(context: Context) -> Result<Vec<String>> {
+    let settings = Settings::read(&context.config).map_err(crate::invalid)?;
+    let mut connection = session::for_queries(&context.runtime, &settings).await?;
+    let captured = catalog::tables(&mut connection, &settings).await?;
+
+    let ids = Vec::from_iter(
+        captured
+            .iter()
+            .map(|table| format!("{}.{}", table.schema, table.name)),
+    );
+    let mut cautions = settings.capture.selection.missing_tables(&ids);
+    if !settings.capture.snapshot.then_streams {
+        return Ok(cautions);
+    }
+
+    let slot = slot::find(&mut connection, &settings).await?;
+    if slot.is_some_and(|slot| slot.is_active) {
+        cautions.push(format!(
+            "Another client reads the replication slot {}; each connector needs its own slot.name",
+            settings.slot.name
+        ));
+    }
+
+    let keyless = keyless_tables(&mut connection, &settings, &captured).await?;
+    if let Some(names) = names(keyless.iter()) {
+        cautions.push(format!(
+            "Once they are published, Postgres refuses UPDATE and DELETE in these tables without a \
+             key: {names}. Give each a primary key, or an identity as in \
+             `ALTER TABLE {} REPLICA IDENTITY FULL`",
+            qualified(&keyless[0].schema, &keyless[0].name)
+        ));
+    }
+    Ok(cautions)
+}
+
+/// The tables without a replica identity that a task would add to the publication.
+async fn keyless_tables(
+    connection: &mut Connection,
+    settings: &Settings,
+    captured: &[Relation],
+) -> Result<Vec<Relation>> {
+    // Postgres publishes no table with an oid below 16384, which are its own.
+    let sql = "SELECT c.oid, nspname, relname FROM pg_class c \
+               JOIN pg_namespace n ON n.oid = relnamespace \
+               WHERE relkind IN ('r', 'p') AND relpersistence = 'p' AND c.oid >= 16384 \
+               AND relreplident <> 'f' AND NOT EXISTS (SELECT FROM pg_index \
+                 WHERE indrelid = c.oid AND indimmediate AND indisvalid \
+                 AND (indisreplident OR (indisprimary AND relreplident = 'd'))) \
+               ORDER BY nspname, relname";
+    let rows = connection.rows(sql).await?;
+
+    let publication = escape_literal(&settings.slot.publication);
+    let sql = format!("SELECT FROM pg_publication WHERE pubname = {publication}");
+    let is_publication_new = connection.query(&sql).await?.is_empty();
+    let captured = BTreeSet::from_iter(captured.iter().map(|table| table.oid));
+
+    let mut keyless = Vec::new();
+    for [oid, schema, name] in rows {
+        let oid: u32 = oid.parse().unwrap_or_default();
+        let is_added = match settings.slot.publication_mode.as_str() {
+            "all_tables" => is_publication_new,
+            "filtered" => captured.contains(&oid),
+            _ => false,
+        };
+
+        let mut gets_identity = false;
+        for identity in &settings.slot.identities {
+            gets_identity |= identity.letter != "d"
+                && identity.letter != "n"
+                && captured.contains(&oid)
+                && matches(&identity.tables, &format!("{schema}.{name}"))?;
+        }
+        if is_added && !gets_identity {
+            keyless.push(Relation {
+                oid,
+                schema,
+                name,
+                identity: b'n',
+                columns: Vec::new(),
+            });
+        }
+    }
+    Ok(keyless)
 }

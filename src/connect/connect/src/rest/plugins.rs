@@ -126,12 +126,20 @@ pub(super) async fn validate(worker: &Inner, class: &str, body: &[u8]) -> Answer
         entries.push(json!({ "definition": null, "value": value }));
     }
 
-    let answer = json!({
+    let mut answer = json!({
         "name": included,
         "error_count": error_count,
         "groups": groups,
         "configs": entries,
     });
+
+    // Kafka Connect has no such field, so it is left out if it is empty.
+    if error_count == 0 {
+        let cautions = crate::validate::cautions(worker, plugin, &config).await;
+        if !cautions.is_empty() {
+            answer["cautions"] = json!(cautions);
+        }
+    }
     with_warnings(worker, &config, ok(answer)).await
 }
 

@@ -74,6 +74,7 @@ fn task_status(worker: &Inner, id: &TaskId) -> Status {
         _ => Status {
             state: Phase::Unassigned,
             trace: None,
+            progress: None,
             ..stored
         },
     }
@@ -85,6 +86,9 @@ fn state(status: Status) -> Json {
     if let Some(since) = status.failing_since {
         state["failing_since"] = since.into();
     }
+    if let Some(progress) = status.progress {
+        state["progress"] = progress.into();
+    }
     if let Some(trace) = status.trace {
         state["trace"] = trace.into();
     }
@@ -94,6 +98,15 @@ fn state(status: Status) -> Json {
 fn task_state(worker: &Inner, id: &TaskId) -> Json {
     let mut state = state(task_status(worker, id));
     state["id"] = id.task.into();
+
+    // Measurements are not stored, so only the task's own worker has them.
+    worker.local.with_now(|local| {
+        if let Some(running) = local.running.get(id) {
+            for measurement in &running.measurements {
+                state["measurements"][measurement.name] = measurement.value.into();
+            }
+        }
+    });
     state
 }
 

@@ -59,6 +59,9 @@ pub(crate) struct Status {
     /// tell, since that is RUNNING during each attempt. Kafka Connect ignores this field too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failing_since: Option<i64>,
+    /// What a running task is busy with, as one line. Kafka Connect ignores this field too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub progress: Option<String>,
 }
 
 /// Cuts a message, so that a status always fits into a record.

@@ -6,6 +6,7 @@ mod dead_letters;
 mod monitoring;
 mod ownership;
 mod passwords;
+mod silence;
 mod sink;
 mod source;
 mod stages;
@@ -264,6 +265,13 @@ impl Task {
         if self.stop.is_requested() {
             self.worker.changed.raise();
         }
+    }
+
+    fn set_progress(&self, progress: &str) {
+        let progress = self.presentable(progress);
+        self.worker
+            .local
+            .with_now(|local| local.reports.set_progress(&self.id, progress));
     }
 
     fn started(&self, how: &str) {

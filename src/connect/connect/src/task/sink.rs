@@ -21,7 +21,7 @@ use super::codec::{Codec, Rejection};
 use super::dead_letters::DeadLetters;
 use super::ownership::OwnedPartition;
 use super::stages::Stages;
-use super::{Task, sink_group};
+use super::{Task, silence, sink_group};
 use crate::failure::{Failure, unavailable};
 use crate::security::Role;
 use crate::topic_creation::whole_match;
@@ -311,7 +311,7 @@ impl<'t> Running<'t> {
     }
 
     async fn put_counted(&mut self, records: &[SinkRecord], owned: &OwnedPartition) -> Result<()> {
-        self.sink.put_owned(records, owned).await?;
+        silence::watch(self.task, self.sink.put_owned(records, owned)).await?;
         self.task.counters.written.inc_by(records.len() as u64);
         Ok(())
     }
@@ -358,7 +358,7 @@ impl<'t> Running<'t> {
             return self.drain(std::slice::from_ref(partition)).await;
         }
 
-        self.sink.flush().await?;
+        silence::watch(self.task, self.sink.flush()).await?;
         let offsets = [(partition.clone(), CommittedOffset::new(offset))];
         let committed = self.consumer.commit_offsets(offsets.into()).await;
         committed.map_err(Failure::into_error)
@@ -374,7 +374,7 @@ impl<'t> Running<'t> {
         if let Some(dead_letters) = &mut self.dead_letters {
             dead_letters.flush().await?;
         }
-        if self.stages.write_due(sink, &self.consumer).await? {
+        if silence::watch(self.task, self.stages.write_due(sink, &self.consumer)).await? {
             self.task.progressed();
         }
         Ok(())
@@ -408,7 +408,7 @@ impl<'t> Running<'t> {
         }
 
         // The offsets come last, so a crash in between repeats records and loses none.
-        self.sink.flush().await?;
+        silence::watch(self.task, self.sink.flush()).await?;
         if let Some(dead_letters) = &mut self.dead_letters {
             dead_letters.flush().await?;
         }

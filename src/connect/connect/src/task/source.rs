@@ -14,15 +14,17 @@ use milena_client::{
     Client, PartitionIndex, Payload, Producer, Timestamp, TopicName, TransactionConfig,
     TransactionalProducer,
 };
-use milena_connect_api::{Config, Context, Error, Offsets, Opening, Record, Result, Source};
+use milena_connect_api::{
+    Config, Context, Error, Offsets, Opening, Progress, Record, Result, Source,
+};
 use milena_probe::reachable;
 use milena_runtime::sync::{Semaphore, mpsc};
 use milena_runtime::{Shared, select};
 
-use super::Task;
 use super::codec::{Codec, Encoded, Rejection};
 use super::commits::{Converted, Outgoing, Output, Writer};
 use super::topics::TaskTopics;
+use super::{Task, silence};
 use crate::change::Change;
 use crate::failure::{Failure, unavailable};
 use crate::security::Role;
@@ -226,7 +228,15 @@ impl Reader<'_> {
                 self.source.committed(&committed).await?;
             }
 
-            let batch = self.source.poll().await?;
+            let batch = silence::watch(self.task, self.source.poll()).await?;
+            match self.source.take_progress() {
+                Some(Progress::Ongoing(line)) => self.task.set_progress(&line),
+                Some(Progress::Done(line)) => {
+                    self.task.log(&line);
+                    self.task.set_progress(&line);
+                }
+                None => {}
+            }
             self.task.counters.read.inc_by(batch.records.len() as u64);
 
             let mut records = Vec::with_capacity(batch.records.len());
