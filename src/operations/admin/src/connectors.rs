@@ -117,6 +117,37 @@ impl Worker {
             .is_some_and(|all| all.contains(&json!(name))))
     }
 
+    /// The topics that the connector has used so far. There are none if the worker does not tell.
+    pub async fn topics(&self, name: &str) -> Vec<String> {
+        let answer = self.get(&path(name, "/topics")).await.unwrap_or_default();
+        serde_json::from_value(answer[name]["topics"].clone()).unwrap_or_default()
+    }
+
+    /// A warning about what would stay in the other system if the connector were deleted.
+    pub async fn left_behind(&self, name: &str) -> Option<String> {
+        let config = self.get(&path(name, "/config")).await.ok()?;
+        let class = config["connector.class"]
+            .as_str()?
+            .trim()
+            .rsplit('.')
+            .next()?;
+        if !matches!(class, "PostgresConnector" | "Postgres")
+            || config["snapshot.mode"] == "initial_only"
+        {
+            return None;
+        }
+
+        let slot = config["slot.name"]
+            .as_str()
+            .unwrap_or("debezium")
+            .trim()
+            .replace('\'', "''");
+        Some(format!(
+            "Postgres keeps the replication slot, and all WAL from now on. Unless another connector \
+             needs the slot, run `SELECT pg_drop_replication_slot('{slot}')`."
+        ))
+    }
+
     /// Has the plugin check `config`, and changes nothing.
     pub async fn validate(&self, config: &Value) -> Result<Value, WorkerError> {
         let class = config["connector.class"].as_str().unwrap_or_default();

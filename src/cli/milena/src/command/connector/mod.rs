@@ -1,5 +1,7 @@
 //! `milena connector`: manages connectors through the REST API of Connect.
 
+mod capture;
+mod database;
 mod file;
 mod show;
 
@@ -17,6 +19,7 @@ use milena_terminal::{Problem, output};
 use milena_types::Timestamp;
 use serde_json::{Value, json};
 
+use self::database::Database;
 use self::file::{Definition, Described};
 use super::dry_run::DryRun;
 
@@ -24,11 +27,14 @@ const DEFAULT_URL: &str = "http://127.0.0.1:8083";
 
 /// Longer than a worker waits for its brokers.
 const TIMEOUT: Duration = Duration::from_secs(40);
+/// How long the check may delay the creation of a connector.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Manage the connectors of Connect.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
+  milena connector capture postgres://ann@localhost/shop --table orders
   milena connector create inventory.json
   milena connector create --set name=lines --set connector.class=FileStreamSource --set file=/tmp/in.txt --set topic=lines
   milena connector status inventory                 exits with 1 if it or a task has failed
@@ -51,6 +57,8 @@ pub struct Connector {
 
 #[derive(Subcommand)]
 enum Action {
+    /// Copy the tables of Postgres or MySQL into topics, and follow their changes
+    Capture(Database),
     /// Create a connector
     Create {
         #[command(flatten)]
@@ -154,10 +162,11 @@ pub async fn run(runtime: &Runtime, connector: Connector) -> Result<(), Problem>
     };
 
     match action {
+        Action::Capture(database) => capture::run(runtime, &api, &database).await,
         Action::Create {
             definition,
             replace,
-        } => api.create(definition.read()?, replace).await,
+        } => api.create(runtime, definition.read()?, replace).await,
         Action::Validate(definition) => api.validate(definition.read()?).await,
         Action::List => {
             let all = api.get("/connectors?expand=status").await?;
@@ -169,11 +178,16 @@ pub async fn run(runtime: &Runtime, connector: Connector) -> Result<(), Problem>
         Action::Resume(named) => api.order(&named, Order::Resume, "resumed").await,
         Action::Stop(named) => api.order(&named, Order::Stop, "stopped").await,
         Action::Delete { named, dry_run } => {
-            if !dry_run.is_on {
-                return api.order(&named, Order::Delete, dry_run.deleted()).await;
+            let left_behind = api.worker.left_behind(&named.name).await;
+            if dry_run.is_on {
+                api.get(&named.path("")).await?;
+                api.print_done(&named, dry_run.deleted());
+            } else {
+                api.order(&named, Order::Delete, dry_run.deleted()).await?;
             }
-            api.get(&named.path("")).await?;
-            api.print_done(&named, dry_run.deleted());
+            if let Some(warning) = left_behind {
+                output::problem(format_args!("warning: {warning}"));
+            }
             Ok(())
         }
         Action::Restart {
@@ -272,7 +286,12 @@ impl Api {
         Ok(())
     }
 
-    async fn create(&self, described: Described, replace: bool) -> Result<(), Problem> {
+    async fn create(
+        &self,
+        runtime: &Runtime,
+        described: Described,
+        replace: bool,
+    ) -> Result<(), Problem> {
         let Described {
             config,
             initial_state,
@@ -286,6 +305,15 @@ impl Api {
         let mut config = json!(config);
         config["name"] = json!(name);
 
+        // These only warn, since scripts create a connector while its database is still starting.
+        let objections = match runtime
+            .timeout(CHECK_TIMEOUT, self.worker.validate(&config))
+            .await
+        {
+            Ok(validation) => show::objections(&validation.unwrap_or_default()),
+            Err(_) => vec!["the check took too long; see `milena connector status`".to_owned()],
+        };
+
         let exists = replace && self.worker.has(name).await.map_err(explain)?;
         let answer = if exists {
             self.worker.replace(name, &config).await
@@ -298,6 +326,9 @@ impl Api {
 
         let done = if exists { "updated" } else { "created" };
         self.print(&answer, |_| show::done(done, name));
+        for objection in objections {
+            output::problem(format_args!("warning: {objection}"));
+        }
         show::warnings(&answer);
         Ok(())
     }

@@ -53,9 +53,9 @@ pub fn done(what: &str, name: &str) {
     output::line(format_args!("{what} {}", printable(name)));
 }
 
-/// Prints the keys without effect on standard error.
+/// Prints the cautions and the keys without effect on standard error.
 pub fn warnings(answer: &Value) {
-    for warning in items(&answer["warnings"]) {
+    for warning in items(&answer["cautions"]).chain(items(&answer["warnings"])) {
         output::problem(format_args!("warning: {}", text(warning)));
     }
 }
@@ -95,12 +95,22 @@ pub fn status(status: &Value) {
             part,
             state(status),
             text(&status["worker_id"]),
-            refusal(&status["trace"]),
+            refusal(status.get("trace").unwrap_or(&status["progress"])),
         ]
     };
     let mut rows = vec![row("connector".to_owned(), &status["connector"])];
     rows.extend(items(&status["tasks"]).map(|task| row(format!("task {}", task["id"]), task)));
     output::table(&["PART", "STATE", "WORKER", "REASON"], &rows);
+}
+
+/// What a validation holds against a new connector.
+pub fn objections(validation: &Value) -> Vec<String> {
+    let mut all = Vec::new();
+    for (_, mistake) in mistakes(validation) {
+        all.push(refusal(&mistake.into()));
+    }
+    all.extend(items(&validation["cautions"]).map(refusal));
+    all
 }
 
 pub fn validation(answer: &Value) {

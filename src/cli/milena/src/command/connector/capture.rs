@@ -1,0 +1,98 @@
+//! `milena connector capture`: checks a database, creates its source, and waits for the snapshot.
+
+use std::time::Duration;
+
+use milena_admin::connectors::{Order, path};
+use milena_runtime::Runtime;
+use milena_terminal::Problem;
+use milena_terminal::output::{self, printable};
+use serde_json::{Value, json};
+
+use super::database::Database;
+use super::{Api, explain, show};
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(super) async fn run(runtime: &Runtime, api: &Api, database: &Database) -> Result<(), Problem> {
+    let worker = &api.worker;
+    let config = json!(database.source(runtime)?);
+    let name = &show::text(&config["name"]);
+    if worker.has(name).await.map_err(explain)? {
+        return Err(format!(
+            "the connector {name} exists already; choose another --name"
+        ));
+    }
+
+    let validation = worker.validate(&config).await.map_err(explain)?;
+    let objections = show::objections(&validation);
+    if !objections.is_empty() {
+        objections.iter().for_each(output::problem);
+        return Err("nothing was created".to_owned());
+    }
+    show::warnings(&validation);
+
+    // Offsets outlive a connector, and a source that finds some takes no snapshot. They can be read
+    // only once the connector exists, so it begins stopped.
+    worker
+        .create(name, &config, json!("STOPPED"))
+        .await
+        .map_err(explain)?;
+    let stored = api.get(&path(name, "/offsets")).await?;
+    if show::items(&stored["offsets"]).next().is_some() {
+        return Err(format!(
+            "{name} was created but not started, because an earlier connector of this name has left \
+             offsets. `milena connector resume {name}` goes on from there; to copy the tables again, \
+             first run `milena connector offsets {name} --reset`"
+        ));
+    }
+    worker.order(name, Order::Resume).await.map_err(explain)?;
+    output::progress(format_args!(
+        "created {name}; it goes on if you press Ctrl-C"
+    ));
+
+    follow_snapshot(runtime, api, name).await?;
+    let topics = worker.topics(name).await;
+    api.print(&json!({ "name": name, "topics": topics }), |_| {
+        for topic in &topics {
+            output::line(format_args!("capturing into {}", printable(topic)));
+        }
+    });
+    Ok(())
+}
+
+/// Prints the task's progress until the last row of the snapshot is committed.
+async fn follow_snapshot(runtime: &Runtime, api: &Api, name: &str) -> Result<(), Problem> {
+    let mut last_line = String::new();
+    loop {
+        runtime.sleep(POLL_INTERVAL).await;
+        let stored = api.get(&path(name, "/offsets")).await?;
+        let status = api.get(&path(name, "/status")).await?;
+
+        let state = &status["connector"]["state"];
+        if state == "PAUSED" || state == "STOPPED" || state == "FAILED" {
+            return Err(format!("{name} is {}", show::text(state)));
+        }
+
+        let task = &status["tasks"][0];
+        let line = show::refusal(task.get("trace").unwrap_or(&task["progress"]));
+        if task["state"] == "FAILED" {
+            return Err(format!(
+                "{name} has failed: {line}; fix the cause, and run `milena connector restart {name}`"
+            ));
+        }
+        if !line.is_empty() && line != last_line {
+            output::progress(printable(&line));
+            last_line = line;
+        }
+
+        if show::items(&stored["offsets"]).any(|entry| is_after_snapshot(&entry["offset"])) {
+            return Ok(());
+        }
+    }
+}
+
+/// Whether `offset`, in Debezium's form, is a position in the log that no snapshot is still before.
+fn is_after_snapshot(offset: &Value) -> bool {
+    let is_position = offset.get("lsn").or(offset.get("pos")).is_some();
+    is_position && (offset["snapshot"].is_null() || offset["snapshot_completed"] == true)
+}
