@@ -1,8 +1,9 @@
-//! `KAFKA_CREATE_TOPICS`: the topics that a broker creates at each start, unless they exist.
+//! `--topic` and `KAFKA_CREATE_TOPICS`: the topics that a broker creates at each start, unless they
+//! exist.
 
 use std::time::Duration;
 
-use milena_client::{Client, ClientConfig, ClientError, HostPort, NewTopic, Security};
+use milena_client::{Client, ClientConfig, HostPort, NewTopic, Security};
 use milena_config::{ConfigSources, HttpAuthentication, ServerConfig};
 use milena_node::Node;
 use milena_node::services::ServiceListeners;
@@ -22,13 +23,19 @@ const RETRY_DELAY_MAX: Duration = Duration::from_secs(30);
 
 /// The topics that are still to be created.
 pub struct FirstTopics {
-    missing: Vec<NewTopic>,
+    /// Each with the option or the variable that names it.
+    missing: Vec<(&'static str, NewTopic)>,
     config: ServerConfig,
 }
 
 impl FirstTopics {
-    /// Reads the variables. Controllers may share them with brokers, and create nothing.
-    pub fn read(config: &ServerConfig) -> Result<FirstTopics, Problem> {
+    /// The `given` topics, and those of the variables. Controllers may share the variables with
+    /// brokers, and create nothing.
+    pub fn read(config: &ServerConfig, given: Vec<NewTopic>) -> Result<FirstTopics, Problem> {
+        if !given.is_empty() && !config.roles.broker {
+            return Err("--topic: only a broker can create topics".to_owned());
+        }
+
         let list = LocalSources
             .variable(CREATE_TOPICS)
             .filter(|_| config.roles.broker);
@@ -36,16 +43,17 @@ impl FirstTopics {
         // Compose files write a line end as bash does.
         let separators = separators.as_deref().unwrap_or(",").replace("$'\\n'", "\n");
 
-        let mut missing = Vec::new();
+        let mut missing = Vec::from_iter(given.into_iter().map(|topic| ("--topic", topic)));
         for entry in list
             .unwrap_or_default()
             .split(|letter| separators.contains(letter))
         {
             let entry = entry.trim().trim_matches(['"', '\'']);
             if !entry.is_empty() {
-                missing.push(parse(entry).ok_or_else(|| {
+                let topic = parse(entry).ok_or_else(|| {
                     format!("{CREATE_TOPICS}: `{entry}` is not NAME:PARTITIONS:REPLICAS[:POLICY]")
-                })?);
+                })?;
+                missing.push((CREATE_TOPICS, topic));
             }
         }
 
@@ -76,7 +84,7 @@ impl FirstTopics {
         let created = self.create_with(&client).await;
         drop(client);
         listeners.stop().await;
-        created.map_err(|error| format!("{CREATE_TOPICS}: {error}"))
+        created
     }
 
     /// Repeats [`FirstTopics::create`] until the other brokers have come.
@@ -90,8 +98,8 @@ impl FirstTopics {
         Ok(())
     }
 
-    async fn create_with(&mut self, client: &Client) -> Result<(), ClientError> {
-        for topic in std::mem::take(&mut self.missing) {
+    async fn create_with(&mut self, client: &Client) -> Result<(), Problem> {
+        for (origin, topic) in std::mem::take(&mut self.missing) {
             let results = client.create_topics(std::slice::from_ref(&topic)).await;
             let created =
                 results.and_then(|all| all.into_iter().try_for_each(|one| one.result.map(drop)));
@@ -103,14 +111,19 @@ impl FirstTopics {
             match error.code() {
                 Some(ErrorCode::TopicAlreadyExists) => {}
                 Some(ErrorCode::InvalidReplicationFactor) | None => {
-                    tracing::warn!(target: LOGGER, "{CREATE_TOPICS} tries again: {error}");
-                    self.missing.push(topic);
+                    tracing::warn!(target: LOGGER, "{origin} tries again: {error}");
+                    self.missing.push((origin, topic));
                 }
-                Some(_) => return Err(error),
+                Some(_) => return Err(format!("{origin}: {error}")),
             }
         }
         Ok(())
     }
+}
+
+/// Parses the value of `--topic`.
+pub fn parse_option(text: &str) -> Result<NewTopic, &'static str> {
+    parse(text).ok_or("expected a name and a number of partitions, such as orders:6")
 }
 
 /// A missing number is the brokers' default.

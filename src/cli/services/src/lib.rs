@@ -16,6 +16,7 @@ mod child_metrics;
 pub mod connect;
 #[cfg(feature = "console")]
 pub mod console;
+pub mod demo;
 pub mod first_topics;
 pub mod monitor;
 mod node_login;

@@ -4,11 +4,13 @@
 use std::net::SocketAddr;
 
 use clap::Args;
-use milena_config::{Origin, Setting};
+use milena_client::{HostPort, NewTopic};
+use milena_config::{FirstStart, Origin, Setting};
 use milena_host::Host;
 use milena_node::{DirectoryError, Node, StartError};
 use milena_runtime::select;
-use milena_services::first_topics::FirstTopics;
+use milena_services::demo::Demo;
+use milena_services::first_topics::{self, FirstTopics};
 use milena_services::supervisor::Companions;
 use milena_services::zookeeper::{self, Lookout};
 use milena_services::{monitor, usual_ports};
@@ -24,7 +26,8 @@ use super::format::{IfEmpty, at_first_start};
 #[command(after_help = "\
 Examples:
   milena serve
-  milena serve --all
+  milena serve --demo
+  milena serve --all --topic orders:3
   milena serve --listen 0.0.0.0:9092 --set advertised.listeners=PLAINTEXT://me:9092
   milena serve --config server.properties --set num.partitions=6
 
@@ -39,6 +42,16 @@ pub struct Serve {
     /// 8083 and 8088, unless http.listeners gives them other addresses
     #[arg(long)]
     all: bool,
+    /// Like --all, with orders flowing, a consumer group and a query. The data is temporary, and
+    /// environment variables change no setting
+    #[arg(long, conflicts_with_all = ["data", "config", "if_empty"])]
+    demo: bool,
+    /// Let the console's users change and delete things (milena.console.allow.changes)
+    #[arg(long)]
+    allow_changes: bool,
+    /// Create this topic unless it exists; may be given several times
+    #[arg(long = "topic", value_name = "NAME[:PARTITIONS]", value_parser = first_topics::parse_option)]
+    topics: Vec<NewTopic>,
     /// The address for clients; port 0 selects a free port (listeners)
     #[arg(long, value_name = "HOST:PORT")]
     listen: Option<String>,
@@ -53,7 +66,7 @@ pub struct Serve {
 }
 
 /// Runs until SIGINT or SIGTERM, or until the node fails.
-pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
+pub async fn run(host: &Host, mut serve: Serve) -> Result<(), Problem> {
     logging::follow_log4j(logging::Log4j::Node);
 
     let listeners = serve.listen.map(|address| Setting {
@@ -61,31 +74,44 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
         value: format!("PLAINTEXT://{address}"),
         origin: Origin::CommandLine,
     });
-    let has_file = serve.configuration.has_file();
+    if serve.allow_changes {
+        serve
+            .configuration
+            .settings
+            .insert(0, "milena.console.allow.changes=true".to_owned());
+    }
+
+    // The demo is declared before the node and its children, so its directory outlives them.
+    let runtime = host.runtime();
+    let mut demo = None;
     let Configured {
         node: config,
         first_start,
-    } = serve.configuration.read_and_amend(listeners, |settings| {
-        // In a container, variables take the place of the file.
-        let has_variables = settings.iter().any(|it| it.told_of_variable().is_some());
-        if serve.all {
-            usual_ports::add_all(settings);
-        } else if !has_file && !has_variables {
-            usual_ports::add_console(settings);
+    } = if serve.demo {
+        let demo = demo.insert(Demo::new(
+            &runtime,
+            listeners,
+            &serve.configuration.settings,
+        )?);
+        serve.topics.push(Demo::topic());
+        Configured {
+            node: demo.config.clone(),
+            first_start: FirstStart::default(),
         }
-        memory::fit_to_limit(memory::NODE, settings);
-    })?;
+    } else {
+        configure(serve.configuration, listeners, serve.all)?
+    };
     logging::audit_to(config.security.audit_log.as_deref())?;
 
     // the examples would fail without a login
-    let shows_examples = config.roles.broker && !milena_node::services::is_secured(&config);
+    let shows_examples =
+        !serve.demo && config.roles.broker && !milena_node::services::is_secured(&config);
     let data = config.log_dirs.join(",");
 
     let mut signals = host
         .shutdown_signal()
         .map_err(|error| format!("cannot wait for signals: {error}"))?;
-    let runtime = host.runtime();
-    let mut topics = FirstTopics::read(&config)?;
+    let mut topics = FirstTopics::read(&config, serve.topics)?;
     let mut lookout = Lookout::new(&runtime, &config);
     if let Some(lookout) = &mut lookout {
         select! {
@@ -142,12 +168,19 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
             None => std::future::pending().await,
         }
     };
+    let shop = async {
+        match &demo {
+            Some(demo) => Box::pin(demo.run(&runtime, local_address(&node))).await,
+            None => std::future::pending().await,
+        }
+    };
     let refusal = select! {
         reason = node.failed() => return Err(format!("the node failed: {reason}")),
         reason = other_broker => Some(reason),
         Err(reason) = topics.create_rest(&runtime, &node) => Some(reason),
         () = companions.supervise(&runtime, &node) => None,
         _ = signals.next() => None,
+        () = shop => None,
     };
 
     output::line("stopping; a second signal stops at once");
@@ -163,6 +196,39 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
     }
     output::line("stopped");
     refusal.map_or(Ok(()), Err)
+}
+
+/// Reads all sources, and adds the services and the limits that they leave open.
+fn configure(
+    sources: Configuration,
+    listeners: Option<Setting>,
+    starts_all: bool,
+) -> Result<Configured, Problem> {
+    let has_file = sources.has_file();
+    sources.read_and_amend(listeners, |settings| {
+        // In a container, variables take the place of the file.
+        let has_variables = settings.iter().any(|it| it.told_of_variable().is_some());
+        if starts_all {
+            usual_ports::add_all(settings);
+        } else if !has_file && !has_variables {
+            usual_ports::add_console(settings);
+        }
+        memory::fit_to_limit(memory::NODE, settings);
+    })
+}
+
+/// Where a client on this machine reaches `node`.
+fn local_address(node: &Node) -> HostPort {
+    let address = node.address();
+    let host = if address.ip().is_unspecified() {
+        "localhost".to_owned()
+    } else {
+        address.ip().to_string()
+    };
+    HostPort {
+        host,
+        port: address.port(),
+    }
 }
 
 /// The reason why the node did not start. `id_from`: the environment variable that sets the node
@@ -203,11 +269,7 @@ fn greet(node: &Node, data: &str, shows_examples: bool) {
 
     output::line(format_args!("milena: listening on {address}"));
     if shows_examples {
-        let address = if address.ip().is_unspecified() {
-            format!("localhost:{}", address.port())
-        } else {
-            address.to_string()
-        };
+        let address = local_address(node);
         output::line("");
         output::line("try:");
         output::line(format_args!(

@@ -1,7 +1,7 @@
 //! `milena test-broker`: a broker that lives as long as one test. The packages in `testkit` start
 //! it, and read its addresses from the only line that it prints.
 
-mod settings;
+pub(crate) mod settings;
 mod unsynced;
 
 use std::sync::Arc;

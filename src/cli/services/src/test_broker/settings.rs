@@ -30,7 +30,7 @@ const QUICK: [(&str, &str); 8] = [
 
 /// The keys that a user cannot set. A node that does not sync must never open a directory that
 /// somebody keeps, nor hold the replicas of a real cluster.
-const RESERVED: [&str; 9] = [
+pub const RESERVED: [&str; 9] = [
     "advertised.listeners",
     "controller.quorum.bootstrap.servers",
     "controller.quorum.voters",

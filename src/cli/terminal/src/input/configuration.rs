@@ -26,7 +26,7 @@ pub struct Configuration {
     config: Option<String>,
     /// A setting as in the file; may be given several times
     #[arg(long = "set", value_name = "KEY=VALUE")]
-    settings: Vec<String>,
+    pub settings: Vec<String>,
 }
 
 /// A node's configuration.
