@@ -72,14 +72,17 @@ export function fixedChangeButton(page, label, kind, body, options = {}) {
  * - `nextPage`, a function from the request to an address. Without it the page is loaded again.
  */
 export function changeButton(page, label, kind, makeForm) {
-  const onclick = () => (page.session.allows_changes ? openChange(page.session, label, kind, makeForm()) : explainReadOnly());
+  const onclick = () => (page.session.allows_changes ? openChange(page.session, label, kind, makeForm()) : explainReadOnly(page.session));
   return el("button", { class: !page.session.allows_changes && "locked", onclick }, label);
 }
 
-function explainReadOnly() {
+function explainReadOnly({ bootstrap }) {
   const setting = code("milena.console.allow.changes=true");
-  const flag = code("milena console --allow-changes");
-  openDialog("This console is read-only", el("p", {}, "To allow changes, give the node ", setting, ", or run ", flag, " without ", code("--read-only"), "."));
+  const flag = code(`milena console --allow-changes --listen 127.0.0.1:8090 -b ${bootstrap}`);
+  openDialog("This console is read-only", [
+    el("p", {}, "To allow changes, start the node with ", code("milena serve --allow-changes"), ", or give it ", setting, "."),
+    el("p", {}, "Without a restart, run a second console: ", flag),
+  ]);
 }
 
 function openChange(session, label, kind, { title = label, fields, request, details, confirmation, nextPage }) {

@@ -5,8 +5,8 @@ import { backupSection, mirrorSection, tieringSection } from "./copies.js";
 import { el, update } from "./dom.js";
 import { explanation } from "./explain.js";
 import { UNKNOWN, bytes, count, plural } from "./format.js";
-import { badge, code, faint, figure, heading, link, section } from "./layout.js";
-import { href } from "./page.js";
+import { badge, code, facts, faint, figure, heading, link, section } from "./layout.js";
+import { LIVE_REFRESH_MS, href } from "./page.js";
 import { TrafficPlots } from "./plot.js";
 import { settingsTable } from "./settings.js";
 import { Table } from "./table.js";
@@ -39,6 +39,7 @@ export async function clusterPage(page) {
   const topicsTitle = el("span");
   const mirrors = mirrorSection();
   const problems = checkup(page);
+  const steps = firstSteps(page.session);
 
   async function load() {
     const cluster = await page.get("cluster");
@@ -67,16 +68,18 @@ export async function clusterPage(page) {
       figure("Offline", count(cluster.offline), cluster.offline > 0 ? "bad" : "none"),
       figure("Size", bytes(cluster.bytes)),
     );
+    steps.hidden = leading.total > 0;
     plots.show(cluster);
     brokers.show(cluster.brokers);
     mirrors.show({ items: cluster.mirrors ?? [] });
     topics.show(leading.items, "There are no topics yet.");
     update(topicsTitle, isHealthy ? "Busiest topics" : "Least healthy topics", el("a", { href: href("topics", query) }, "All topics"));
-  });
+  }, LIVE_REFRESH_MS);
 
   return [
     heading({ title: "Cluster", status: [problems.verdict, status] }),
     problems.node,
+    steps,
     figures,
     plots.node,
     section(el("span", {}, "Brokers", el("a", { href: href("healing") }, "Healing")), brokers.node),
@@ -85,6 +88,17 @@ export async function clusterPage(page) {
     backupSection(page),
     section(topicsTitle, topics.node),
   ];
+}
+
+/** What to do with a cluster that has no topics. */
+function firstSteps({ bootstrap, has_connect }) {
+  const steps = [
+    ["Write a record", code(`echo hello | milena produce letters -b ${bootstrap}`)],
+    ["Put it under load", code(`milena bench -b ${bootstrap}`)],
+    has_connect && ["Capture a database", code("milena connector capture postgres://USER@HOST/DATABASE")],
+    ["See a node at work", [code("milena serve --demo"), faint(" in place of milena serve")]],
+  ];
+  return el("section", { class: "first-steps card" }, el("h2", {}, "First steps"), facts(steps.filter(Boolean)));
 }
 
 export async function brokerPage(page) {
@@ -107,7 +121,7 @@ export async function brokerPage(page) {
     plots.show(broker);
     directories.show(broker.log_dirs, "The broker does not tell its directories.");
     settings ??= settingsTable(broker.settings, broker.is_fenced ? "A fenced broker does not tell its settings." : undefined);
-  });
+  }, LIVE_REFRESH_MS);
 
   return [
     heading({ title: `Broker ${name}`, parent: { route: "cluster", name: "Cluster" }, status }),

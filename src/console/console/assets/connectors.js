@@ -2,10 +2,11 @@
 
 import { changeButton, differences, fixedChangeButton, lines, settingsOf } from "./changes.js";
 import { el, update } from "./dom.js";
-import { count, plural, time, words } from "./format.js";
+import { bytes, count, plural, short, time, words } from "./format.js";
 import { badge, code, faint, field, heading, link, missingService, section } from "./layout.js";
 import { list } from "./list.js";
-import { href } from "./page.js";
+import { LIVE_REFRESH_MS, href } from "./page.js";
+import { Plot } from "./plot.js";
 import { Table } from "./table.js";
 
 const HIDDEN = "[hidden]";
@@ -23,7 +24,22 @@ const CONNECTOR_COLUMNS = [
 const TASK_COLUMNS = [
   { title: "Task", cell: (task) => task.id },
   { title: "State", cell: (task) => stateBadge(task.failing_since ? "RETRYING" : task.state) },
-  { title: "Worker", class: "main", cell: (task) => code(task.worker) },
+  { title: "Progress", class: "main wraps", cell: progressOf },
+  { title: "Worker", class: "wide", cell: (task) => code(task.worker) },
+];
+
+const TOPIC_COLUMNS = [
+  { title: "Topic", class: "main", cell: (topic) => link("topic", topic.name) },
+  { title: "Records (estimate)", class: "number wide", cell: (topic) => count(topic.records) },
+  { title: "Records/s", class: "number", cell: (topic) => short(topic.rate) },
+];
+
+const LAG_COLUMN = { title: "Lag", class: "number", cell: (topic) => count(topic.lag) };
+
+const LOG_COLUMNS = [
+  { title: "Time", cell: (line) => time(line.time) },
+  { title: "Task", class: "wide", cell: (line) => line.task },
+  { title: "Event", class: "main wraps", cell: (line) => line.message },
 ];
 
 const SETTING_COLUMNS = [
@@ -41,7 +57,7 @@ export async function connectorsPage(page) {
     columns: CONNECTOR_COLUMNS,
     opens: true,
     filter: "Filter connectors",
-    empty: ["There are no connectors yet. This adds one: ", code("milena connector create FILE")],
+    empty: ["There are no connectors yet. This adds one: ", code("milena connector capture postgres://USER@HOST/DATABASE"), ", or ", code("milena connector create FILE")],
   });
   return [heading({ title: "Connectors", actions: createButton(page) }), connectors];
 }
@@ -53,6 +69,11 @@ export async function connectorPage(page) {
   const tasks = new Table(TASK_COLUMNS);
   const settings = new Table(SETTING_COLUMNS);
   const actions = el("div", { class: "actions" });
+  const rate = new Plot("Records per second in its topics");
+  const lag = new Plot("Lag in records");
+  const omittedTopics = el("p", { class: "faint" });
+  const log = new Table(LOG_COLUMNS);
+  let topics = null;
   let connector = null;
 
   await page.watch(() => page.get("connector", { name }), (loaded) => {
@@ -69,14 +90,30 @@ export async function connectorPage(page) {
     );
     tasks.show(connector.tasks, "The connector has no tasks.");
     settings.show(connector.settings, "The user may not see the settings.");
-  });
+    log.show(connector.log, "There are no events to show.");
+
+    const { traffic } = connector;
+    const omitted = traffic.topics.total - traffic.topics.items.length;
+    rate.show(traffic.records_per_second);
+    lag.show(traffic.lag_history ?? []);
+    topics ??= new Table(traffic.lag_history ? [...TOPIC_COLUMNS, LAG_COLUMN] : TOPIC_COLUMNS, { opens: true });
+    topics.show(traffic.topics.items, "The connector has reported no topic yet.");
+    update(omittedTopics, omitted > 0 && `And ${count(omitted)} more.`);
+  }, LIVE_REFRESH_MS);
 
   return [
     heading({ title: name, parent: { route: "connectors", name: "Connectors" }, status, actions }),
     failures,
+    el("div", { class: "plots low" }, rate.node, connector.traffic.lag_history && lag.node),
     section("Tasks", tasks.node),
+    section("Topics", topics.node, omittedTopics),
+    section("Latest events", log.node),
     section("Settings", settings.node),
   ];
+}
+
+function progressOf({ progress, lag_bytes }) {
+  return [progress, lag_bytes !== null && `${bytes(lag_bytes)} of WAL behind`].filter(Boolean).join(" · ");
 }
 
 function orderButtons(page, { name, state }) {

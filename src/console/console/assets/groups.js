@@ -7,7 +7,7 @@ import { UNKNOWN, count, words } from "./format.js";
 import { badge, code, faint, figure, heading, link, section } from "./layout.js";
 import { list } from "./list.js";
 import { resetGroupButton, skipRecordButton } from "./offsets.js";
-import { href } from "./page.js";
+import { LIVE_REFRESH_MS, href } from "./page.js";
 import { Plot, meter } from "./plot.js";
 import { Table } from "./table.js";
 
@@ -82,7 +82,7 @@ export async function groupPage(page) {
 
   const canSkip = (partition) => group.type !== "Share" && partition.lag > 0 && partition.note === null;
   const skip = { title: "", class: "buttons", cell: (partition) => canSkip(partition) && skipRecordButton(page, "Skip", name, partition) };
-  const partitions = await list(page, { load, columns: [...PARTITION_COLUMNS, skip], empty: "The group has no offsets." });
+  const partitions = await list(page, { load, columns: [...PARTITION_COLUMNS, skip], empty: "The group has no offsets.", pause: LIVE_REFRESH_MS });
   const actions = [
     resetGroupButton(page, () => group),
     group.type !== "Share" && skipRecordButton(page, "Skip a record", name),

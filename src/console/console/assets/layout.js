@@ -71,11 +71,11 @@ export function select(choices, chosen, attributes = {}) {
 }
 
 /** The page of a companion that the console does not know. */
-export function missingService(title, service, flag) {
+export function missingService(title, service, flag, alternative) {
   const advice = ["Start it with ", code("milena serve --all"), ", or name one with ", code(`milena console ${flag} URL`), "."];
   return [
     heading({ title }),
-    el("div", { class: "empty card" }, el("b", {}, `This console has no ${service}.`), el("p", {}, advice)),
+    el("div", { class: "empty card" }, el("b", {}, `This console has no ${service}.`), el("p", {}, advice), alternative && el("p", {}, alternative)),
   ];
 }
 

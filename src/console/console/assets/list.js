@@ -15,7 +15,7 @@ const TYPING_PAUSE_MS = 150;
  * - `toggle` is a checkbox `{ label, parameter }`;
  * - `sort` is the order at first, and `empty` what a list without rows says.
  */
-export async function list(page, { load, columns, opens, filter, toggle, sort, empty }) {
+export async function list(page, { load, columns, opens, filter, toggle, sort, empty, pause }) {
   const query = {
     q: page.parameters.q ?? null,
     sort: page.parameters.sort ?? sort,
@@ -27,7 +27,7 @@ export async function list(page, { load, columns, opens, filter, toggle, sort, e
 
   const table = new Table(columns, { opens, onSort: (order) => change({ sort: order }) });
   const pager = el("div", { class: "pager" });
-  const refresh = await page.watch(() => load({ ...query, limit: ROWS }), show);
+  const refresh = await page.watch(() => load({ ...query, limit: ROWS }), show, pause);
 
   function change(changes) {
     Object.assign(query, { skip: 0 }, changes);

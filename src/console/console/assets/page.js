@@ -6,6 +6,12 @@ import { el, replace, update } from "./dom.js";
 
 const REFRESH_MS = 5000;
 
+/** For pages with plots. */
+export const LIVE_REFRESH_MS = 1000;
+
+/** If answers are slow, a live page pauses this many times as long, up to the usual pause. */
+const PAUSE_FACTOR = 5;
+
 /** For answers that cost the brokers much work. */
 export const SLOW_REFRESH_MS = 20_000;
 
@@ -114,10 +120,12 @@ export class Page {
   async #repeat(refresh, pause) {
     await sleep(pause, this.signal);
     while (!this.signal.aborted) {
+      const started = performance.now();
       if (!document.hidden) {
         await refresh();
       }
-      await sleep(pause, this.signal);
+      const rest = Math.min(PAUSE_FACTOR * (performance.now() - started), REFRESH_MS);
+      await sleep(Math.max(pause, rest), this.signal);
     }
   }
 

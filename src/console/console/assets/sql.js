@@ -21,7 +21,8 @@ let draft = "";
 
 export async function sqlPage(page) {
   if (!page.session.has_sql) {
-    return missingService("SQL", "SQL server", "--sql");
+    const query = code(`milena sql 'SELECT * FROM TOPIC LIMIT 10' -b ${page.session.bootstrap}`);
+    return missingService("SQL", "SQL server", "--sql", ["In a terminal, a query needs no server: ", query]);
   }
 
   const editor = el("textarea", {

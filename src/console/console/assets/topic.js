@@ -7,7 +7,7 @@ import { explanation } from "./explain.js";
 import { bytes, count, plural } from "./format.js";
 import { badge, faint, heading, link, tabs } from "./layout.js";
 import { list } from "./list.js";
-import { href } from "./page.js";
+import { LIVE_REFRESH_MS, href } from "./page.js";
 import { TrafficPlots } from "./plot.js";
 import { produceButton } from "./record-send.js";
 import { recordBrowser } from "./records.js";
@@ -34,6 +34,7 @@ export async function topicPage(page) {
   const status = el("span", { class: "status" });
   const plots = new TrafficPlots();
   const groups = new Table(GROUP_COLUMNS, { opens: true });
+  plots.node.classList.add("low");
   let topic = null;
 
   await page.watch(() => page.get("topic", { name }), (loaded) => {
@@ -41,7 +42,7 @@ export async function topicPage(page) {
     update(status, healthBadge(topic), faint(summaryOf(topic)));
     plots.show(topic);
     groups.show(topic.groups, "No group has offsets in this topic.");
-  });
+  }, LIVE_REFRESH_MS);
 
   const actions = [produceButton(page, name), alterTopicButton(page, () => topic)];
   return [

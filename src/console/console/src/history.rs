@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use milena_types::{NodeId, Timestamp, TopicName};
 
-const SAMPLES_MAX: usize = 180;
+const SAMPLES_MAX: usize = 300;
 /// Further series have no plot.
 const SERIES_MAX: usize = 50_000;
 
@@ -73,8 +73,8 @@ impl History {
 
         let mut points = Vec::new();
         for time in &self.times {
-            let latest = changes.iter().rfind(|(since, _)| since <= time);
-            if let Some((_, Some(value))) = latest {
+            let earlier = changes.partition_point(|(since, _)| since <= time);
+            if let Some((_, Some(value))) = changes.range(..earlier).next_back() {
                 points.push((time.get(), *value));
             }
         }
@@ -106,7 +106,7 @@ mod tests {
     #[test]
     fn old_samples_and_series_that_have_ended_are_forgotten() {
         let growing = history_of((0..500).map(|value| Some(f64::from(value))));
-        assert_eq!(growing.points(&RATE)[0], (320, 320.0));
+        assert_eq!(growing.points(&RATE)[0], (200, 200.0));
         assert_eq!(growing.series[&RATE].len(), SAMPLES_MAX);
 
         let idle = history_of([Some(0.0); 500]);

@@ -14,6 +14,11 @@ use crate::history::{History, Scope, Series};
 const INTERVAL: Duration = Duration::from_secs(5);
 /// On a large cluster, the pause after a sample is this many times as long as the sample took.
 const PAUSE_FACTOR: u32 = 3;
+/// While a page is open, samples come this often, if that keeps to [`WATCHED_PAUSE_FACTOR`].
+const WATCHED_INTERVAL: Duration = Duration::from_secs(1);
+const WATCHED_PAUSE_FACTOR: u32 = 10;
+/// An open page asks more often than this.
+const WATCHED_FOR: Duration = Duration::from_secs(10);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// How long after the last request it goes on.
 const IDLE_MAX: Duration = Duration::from_secs(15 * 60);
@@ -107,6 +112,15 @@ impl Sampler {
             .unwrap_or_default()
     }
 
+    /// The sum of several series at each time.
+    pub fn summed_points(&self, all: impl Iterator<Item = Series>) -> Vec<(i64, f64)> {
+        let mut sums = BTreeMap::<i64, f64>::new();
+        for (time, value) in all.flat_map(|series| self.points(series)) {
+            *sums.entry(time).or_default() += value;
+        }
+        Vec::from_iter(sums)
+    }
+
     pub fn points(&self, series: Series) -> Vec<(i64, f64)> {
         self.state.with_now(|state| state.history.points(&series))
     }
@@ -141,7 +155,17 @@ async fn run(client: Client, state: Shared<State>, changed: Arc<Signal>) {
         let duration = runtime.clock.now().since(started);
         let rest_of_interval = INTERVAL.saturating_sub(duration);
         let pause = (duration * PAUSE_FACTOR).clamp(rest_of_interval, PAUSE_MAX);
-        runtime.sleep(pause).await;
+        let watched_pause = (duration * WATCHED_PAUSE_FACTOR)
+            .clamp(WATCHED_INTERVAL.saturating_sub(duration), pause);
+        runtime.sleep(watched_pause).await;
+
+        let is_watched = || {
+            let last_use = state.with_now(|state| state.last_use);
+            last_use.is_some_and(|at| runtime.clock.now().since(at) < WATCHED_FOR)
+        };
+        let _ = runtime
+            .timeout(pause - watched_pause, changed.until(is_watched))
+            .await;
 
         let now = runtime.clock.now();
         state
@@ -217,6 +241,23 @@ impl Sample {
     }
 
     fn compute_rates(&mut self, cluster: &Cluster, previous: &Sample) {
+        // Without partitions the rate is known to be zero. With some, it has to be measured.
+        let brokers = cluster.brokers.keys().copied().map(Scope::Broker);
+        self.rates = brokers
+            .chain([Scope::Cluster])
+            .map(|scope| (scope, 0.0))
+            .collect();
+        for topic in cluster.topics.values().filter(|topic| !topic.is_internal) {
+            for partition in topic
+                .partitions
+                .values()
+                .filter(|it| it.leader != NodeId::NONE)
+            {
+                self.rates.remove(&Scope::Cluster);
+                self.rates.remove(&Scope::Broker(partition.leader));
+            }
+        }
+
         let seconds = self.time.since(previous.time).as_secs_f64();
         for (partition, end) in &self.ends {
             let Some(earlier) = previous.ends.get(partition) else {

@@ -2,17 +2,27 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use milena_admin::connectors::tasks_not_working;
+use milena_admin::connectors::{Worker, tasks_not_working};
 use milena_http::{HttpClient, StatusCode, encode};
+use milena_types::TopicName;
 use serde_json::{Value as Json, json};
 
+use super::groups::lag_history;
 use crate::call::Call;
 use crate::companions::{self, Companion, items};
 use crate::error::Result;
+use crate::history::{Scope, Series};
 use crate::page::Page;
+use crate::permissions::{self, Coordinated};
 use crate::secrets::Secrets;
 
 pub const CLASS: &str = "connector.class";
+
+/// The most topics that the page of a connector names.
+const TOPICS_MAX: usize = 100;
+/// The most tasks whose logs it reads, and the most lines that it shows.
+const LOGGED_TASKS_MAX: usize = 8;
+const LOG_LINES_MAX: usize = 10;
 
 /// Those that have failed come first, and then those that stand still.
 pub async fn list(call: &Call<'_>) -> Result<Json> {
@@ -96,8 +106,22 @@ pub async fn describe(call: &Call<'_>) -> Result<Json> {
             "worker": task["worker_id"],
             "trace": trace(task),
             "failing_since": task["failing_since"],
+            "progress": task["progress"].as_str().map(|line| secrets.remove_from(line)),
+            "lag_bytes": task["measurements"]["postgres_slot_lag_bytes"],
         }));
     }
+
+    let log = match config {
+        Json::Null => Vec::new(),
+        _ => latest_log(&connect, &path, tasks.len(), &secrets).await,
+    };
+
+    let group = (status["type"] == "sink").then(|| {
+        let own = config["consumer.override.group.id"].as_str();
+        own.map_or_else(|| format!("connect-{name}"), str::to_owned)
+    });
+    let topics = Worker::new(connect).topics(name).await;
+    let traffic = traffic(call, &topics, group).await?;
 
     Ok(json!({
         "name": name,
@@ -109,6 +133,61 @@ pub async fn describe(call: &Call<'_>) -> Result<Json> {
         "tasks": tasks,
         "stalled_tasks": tasks_not_working(&status).count(),
         "settings": settings,
+        "log": log,
+        "traffic": traffic,
+    }))
+}
+
+/// The newest lines in the logs of the tasks. Kafka's workers have no such logs.
+async fn latest_log(
+    connect: &HttpClient,
+    path: &str,
+    tasks: usize,
+    secrets: &Secrets,
+) -> Vec<Json> {
+    let mut lines = Vec::new();
+    for task in 0..tasks.min(LOGGED_TASKS_MAX) {
+        let Ok(log) = companions::get(connect, &format!("{path}/tasks/{task}/logs")).await else {
+            break;
+        };
+        for line in items(&log) {
+            let message = secrets.remove_from(line["message"].as_str().unwrap_or_default());
+            lines.push(json!({ "time": line["time"], "task": task, "message": message }));
+        }
+    }
+
+    lines.sort_by_key(|line| line["time"].as_i64());
+    lines.into_iter().rev().take(LOG_LINES_MAX).collect()
+}
+
+/// The rates of `topics`, and the lag of a sink's `group`, as far as the user may describe them.
+async fn traffic(call: &Call<'_>, topics: &[String], group: Option<String>) -> Result<Json> {
+    let groups =
+        permissions::visible(&call.caller, Coordinated::Group, Vec::from_iter(group)).await?;
+    let group = groups.first();
+    let topics = BTreeSet::from_iter(topics.iter().filter_map(|name| TopicName::new(name).ok()));
+    let topics = permissions::visible_topics(&call.caller, topics).await?;
+
+    let sampler = &call.context.sampler;
+    let sample = sampler.latest().await;
+    let reader = group.and_then(|group| sample.groups.get(group));
+    let mut rows = Vec::new();
+    for topic in topics.iter().take(TOPICS_MAX) {
+        rows.push(json!({
+            "name": topic.as_str(),
+            "records": sample.records.get(topic),
+            "rate": sample.rates.get(&Scope::Topic(topic.clone())),
+            "lag": reader.and_then(|reader| reader.lags.get(topic)),
+        }));
+    }
+
+    let rates = topics
+        .iter()
+        .map(|topic| Series::Rate(Scope::Topic(topic.clone())));
+    Ok(json!({
+        "topics": { "items": rows, "total": topics.len() },
+        "records_per_second": sampler.summed_points(rates),
+        "lag_history": group.map(|group| lag_history(call, group, &topics)),
     }))
 }
 

@@ -135,15 +135,11 @@ pub async fn find_stopped(call: &Call<'_>, name: &str) -> Result<GroupLag> {
     Ok(found)
 }
 
-fn lag_history(call: &Call<'_>, group: &str, topics: &BTreeSet<TopicName>) -> Vec<(i64, f64)> {
-    let mut sums = BTreeMap::<i64, f64>::new();
-    for topic in topics {
-        let series = Series::Lag(group.to_owned(), topic.clone());
-        for (time, lag) in call.context.sampler.points(series) {
-            *sums.entry(time).or_default() += lag;
-        }
-    }
-    Vec::from_iter(sums)
+pub fn lag_history(call: &Call<'_>, group: &str, topics: &BTreeSet<TopicName>) -> Vec<(i64, f64)> {
+    let series = topics
+        .iter()
+        .map(|topic| Series::Lag(group.to_owned(), topic.clone()));
+    call.context.sampler.summed_points(series)
 }
 
 fn member_json(member: &GroupMember) -> Json {

@@ -61,6 +61,9 @@ pub async fn order(call: &Call<'_>, order: Order, applies: bool) -> Result<Repor
 
     if order == Order::Delete {
         report.warn("Its configuration is lost. Its offsets stay.");
+        if let Some(warning) = worker.left_behind(name).await {
+            report.warn(warning);
+        }
     }
     if applies {
         worker.order(name, order).await?;
@@ -144,7 +147,10 @@ async fn configure(
         Some(_) => format!("Alter the connector {name}, which restarts its tasks."),
         None => format!("Create the connector {name}."),
     });
-    for warning in items(&validation["warnings"]) {
+    for warning in items(&validation["cautions"])
+        .iter()
+        .chain(items(&validation["warnings"]))
+    {
         report.warn(secrets.remove_from(warning.as_str().unwrap_or_default()));
     }
     for key in BTreeSet::from_iter(old.keys().chain(new.keys())) {

@@ -268,8 +268,18 @@ fn frequent_rebalances(facts: &GroupFacts, now: Timestamp) -> Option<Finding> {
         return None;
     }
 
+    // Connect's workers also rebalance for each connector that is added, stopped or deleted. So
+    // their rebalances are a problem only if workers keep failing.
+    let removals = occurrences(&recent(&facts.history, EventKind::MemberRemoved, now));
+    if facts.group.protocol_type == "connect" && removals <= facts.group.members.len() as u64 {
+        return None;
+    }
+
     let what = format!("the group rebalanced {times} times within {}", span(RECENT));
     let advice = match facts.group.group_type {
+        _ if facts.group.protocol_type == "connect" => {
+            "look in the history for a worker that fails"
+        }
         GroupType::Share => "look in the history for a client that comes and goes",
         _ => {
             "look in the history for a client that comes and goes; with a group.instance.id it can \
