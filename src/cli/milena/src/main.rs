@@ -99,6 +99,7 @@ fn run(cli: Cli) -> Result<(), Problem> {
             Command::Dev(dev) => command::dev::run(&host, dev).await,
             Command::TestBroker(options) => milena_services::test_broker::run(&host, options).await,
             Command::Probe(options) => command::probe::run(&runtime, options).await,
+            Command::Image(program) => command::image::run(program),
             Command::Kubernetes(task) => Box::pin(command::kubernetes::run(&host, task)).await,
             Command::Format(options) => command::format::run(&runtime, options).await,
             Command::RandomUuid => {

@@ -13,6 +13,7 @@ pub mod diagnose;
 mod dry_run;
 pub mod format;
 pub mod group;
+pub mod image;
 pub mod kafka;
 pub mod kubernetes;
 mod loggers;
@@ -92,6 +93,9 @@ pub enum Command {
     Format(format::FormatNode),
     /// Ask the node on this machine whether it is alive, ready, or safe to stop
     Probe(probe::Probe),
+    /// Run a program with the defaults of the container image
+    #[command(hide = true, subcommand)]
+    Image(image::Program),
     /// Run a pod of the Helm chart
     #[command(hide = true, subcommand)]
     Kubernetes(kubernetes::Task),

@@ -23,8 +23,6 @@ const SCRIPTS: &[(&str, &str)] = &[
     ("configure", "etc/confluent/docker/configure"),
     ("configure", "etc/confluent/docker/ensure"),
     ("confluent-run", "etc/confluent/docker/run"),
-    ("settings", "usr/lib/milena/settings"),
-    ("volumes", "usr/lib/milena/volumes"),
     ("kafka-run-class", "usr/bin/kafka-run-class"),
     ("kafka-server-start", "usr/bin/kafka-server-start"),
     ("kafka-storage", "usr/bin/kafka-storage"),
@@ -32,6 +30,10 @@ const SCRIPTS: &[(&str, &str)] = &[
     ("with-path", "usr/bin/env"),
     ("with-path", "usr/bin/timeout"),
     ("zookeeper-server-start", "usr/bin/zookeeper-server-start"),
+    (
+        "zookeeper-server-start",
+        "opt/kafka/bin/zookeeper-server-start.sh",
+    ),
     // Compose files that prepare something end by calling the command of their own image.
     ("entrypoint", "__cacert_entrypoint.sh"),
     ("entrypoint", "entrypoint.sh"),
@@ -40,6 +42,14 @@ const SCRIPTS: &[(&str, &str)] = &[
     ("run", "opt/bitnami/scripts/kafka/run.sh"),
     ("run", "run.sh"),
     ("run", "usr/bin/start-kafka.sh"),
+];
+
+/// Links, each with its target. Commands for Strimzi's and Debezium's images start in Kafka's
+/// directory. Ours start in the image's volume, so that `./data` is kept.
+const LINKS: &[(&str, &str)] = &[
+    ("kafka/bin", "../opt/kafka/bin"),
+    ("var/lib/kafka/bin", "../../../opt/kafka/bin"),
+    ("var/lib/kafka/config", "../../../opt/kafka/config"),
 ];
 
 /// Scripts for Kafka's images read these, or append to them.
@@ -66,6 +76,7 @@ const WRITTEN: &[&str] = &[
     "etc/confluent/docker",
     "etc/kafka/secrets",
     "etc/kafka",
+    "kafka/data",
     "kafka",
     "mnt/shared/config",
     "opt/bitnami/kafka",
@@ -196,6 +207,9 @@ fn add_scripts(build: &Build, files: &mut Tree) -> Result<(), String> {
 
     tools::add_to_image(files);
 
+    for (path, target) in LINKS {
+        files.link(path, target);
+    }
     for path in EMPTY_FILES {
         files.file(path, "");
     }
