@@ -43,6 +43,7 @@ tls:
 
 logins:
   # A Secret with the key `password`, with which the nodes log in. It puts logins on every listener.
+  # A new password takes effect with the next upgrade.
   secretName: ""
   # A running release goes through offer, use and require, with one upgrade for each.
   stage: require
@@ -91,8 +92,8 @@ storage:
 # How long a node that is told to stop waits for the others to catch up. Kubernetes restarts the
 # next node as soon as one is ready, which is before that one has copied what it missed.
 catchUpSeconds: 300
-# How long a new pod must stay ready before an upgrade stops the next one. Too little memory, for
-# example, ends a node only when its clients return.
+# How long a new pod must stay ready before an upgrade or a rolling restart stops the next one. Too
+# little memory, for example, ends a node only when its clients return.
 probationSeconds: 20
 
 # A memory limit lowers the node's default budgets.

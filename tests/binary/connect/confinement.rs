@@ -322,9 +322,12 @@ fn no_connector_reaches_the_files_and_variables_of_an_image() {
         "",
     );
     folder.write("controller-password", SECRET);
+    folder.write("administrator", "");
     let mut command = folder.command();
     command.env("KAFKA_MOUNTED_CONF_DIR", "mounted");
     command.env("KAFKA_CONTROLLER_PASSWORD_FILE", "controller-password");
+    command.env("MILENA_COMMAND_CONFIG", "administrator");
+    command.env("NODES_PASSWORD", SECRET);
     command.env(
         "JAVA_TOOL_OPTIONS",
         format!("-Djavax.net.ssl.trustStorePassword={SECRET}"),
@@ -336,6 +339,8 @@ fn no_connector_reaches_the_files_and_variables_of_an_image() {
     api.assert_refuses(&source("controller-password", "lines"), OWN);
     api.assert_refuses(&sink("mounted/kafka_jaas.conf"), OWN);
     api.assert_refuses(&source("in.txt", "${env:JAVA_TOOL_OPTIONS}"), OWN);
+    api.assert_refuses(&source("administrator", "lines"), OWN);
+    api.assert_refuses(&source("in.txt", "${env:NODES_PASSWORD}"), OWN);
     api.create("beside", &source("mounted/in.txt", "lines"));
 }
 

@@ -11,6 +11,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   {{- include "milena.metadata" (list $context (printf "%s-%s" $name .name)) | nindent 2 }}
+    milena/job: {{ .name }}
   annotations:
     helm.sh/hook: {{ .events }}
     helm.sh/hook-weight: {{ quote .weight }}

@@ -69,14 +69,11 @@ containers:
       preStop:
         exec:
           command:
-            - bash
-            - -c
-            - |
-              while (( SECONDS < {{ int .Values.catchUpSeconds }} )); do
-                answer=$(milena probe safe-to-stop --config /etc/milena/server.properties 2>&1)
-                [[ $answer == *"until other nodes have caught up"* ]] || break
-                sleep 1
-              done
+            - milena
+            - kubernetes
+            - delay-stop
+            - --seconds={{ int .Values.catchUpSeconds }}
+            - --service={{ include "milena.name" . }}.{{ .Release.Namespace }}.svc.{{ trimSuffix "." .Values.clusterDomain }}.
     resources: {{ toJson $group.resources }}
     volumeMounts:
       - { name: release-state, mountPath: /etc/milena-state, readOnly: true }

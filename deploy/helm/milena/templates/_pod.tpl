@@ -41,7 +41,8 @@ nodeSelector: {{- toYaml . | nindent 2 }}
 tolerations: {{- toYaml . | nindent 2 }}
 {{- end }}
 volumes:
-  - { name: own-settings, emptyDir: {} }
+  # Its files hold passwords.
+  - { name: own-settings, emptyDir: { medium: Memory } }
   - { name: tmp, emptyDir: {} }
   {{- with (.Values.tls).secretName }}
   - { name: tls-secret, secret: { secretName: {{ quote . }}, optional: {{ $isJob }} } }
@@ -70,9 +71,14 @@ restarts. Kubernetes reads `$$` as `$`.
   value: | {{- include "milena.serverProperties" . | trim | replace "$" "$$" | nindent 4 }}
 - name: CHART_CLIENT_PROPERTIES
   value: | {{- include "milena.clientProperties" . | trim | replace "$" "$$" | nindent 4 }}
+{{- $copy := printf "%s-password-in-use" (include "milena.name" .) }}
 {{- with (.Values.logins).secretName }}
 - name: NODES_PASSWORD
   valueFrom: { secretKeyRef: { name: {{ quote . }}, key: password, optional: {{ $isJob }} } }
+- name: CHART_PASSWORD
+  valueFrom: { secretKeyRef: { name: {{ $copy }}, key: sent, optional: true } }
+- name: CHART_SECOND_PASSWORD
+  valueFrom: { secretKeyRef: { name: {{ $copy }}, key: second, optional: true } }
 {{- end }}
 {{- range .Values.env | default list | deepCopy }}
 {{- with and $isJob (or (.valueFrom).secretKeyRef (.valueFrom).configMapKeyRef) }}

@@ -29,6 +29,7 @@ upgrade that was given up. The second Job outlasts Helm's timeout, and so does i
 */}}
 {{- range $job := ternary (list "upgrade" "rollout") list (not (.Values.jobs).serviceAccountName) }}
 {{- $metadata := include "milena.metadata" (list $ (printf "%s-%s" $name $job)) | fromYaml }}
+{{- $_ := set $metadata.labels "milena/job" $job }}
 {{- if eq $job "upgrade" }}
 {{- $_ := set $metadata "annotations" (dict "helm.sh/hook" "pre-install,pre-upgrade,pre-rollback" "helm.sh/hook-weight" "-1" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded") }}
 {{- end }}
@@ -56,6 +57,8 @@ rules:
   - { apiGroups: [batch], resources: [jobs], verbs: [get, delete], resourceNames: [{{ $name }}-rollout] }
   {{- else if ($.Values.recovery).enabled }}
   - { apiGroups: [""], resources: [secrets], verbs: [get, patch], resourceNames: {{ toJson $surveys }} }
+  {{- else if ($.Values.logins).secretName }}
+  - { apiGroups: [""], resources: [secrets], verbs: [get, patch], resourceNames: [{{ $name }}-password-in-use] }
   {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

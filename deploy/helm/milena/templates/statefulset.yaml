@@ -16,6 +16,8 @@ spec:
   replicas: {{ ternary .count 0 (not ($.Values.recovery).enabled) }}
   # No node is ready before a majority of the controllers runs.
   podManagementPolicy: Parallel
+  # The probation also holds for `kubectl rollout restart`, which runs no Job.
+  minReadySeconds: {{ $.Values.probationSeconds | default 20 | int }}
   # There is no updateStrategy here, since the Jobs set its partition.
   selector:
     matchLabels: {{- include "milena.selector" (list $ .app) | nindent 6 }}

@@ -19,6 +19,7 @@ spec:
         - bash
         - -ec
         - |
+          export NODES_PASSWORD=${CHART_PASSWORD:-${NODES_PASSWORD//[$'\r\n']}}
           echo "$CHART_CLIENT_PROPERTIES" >"$MILENA_COMMAND_CONFIG"
           topic=helm-test-$RANDOM
           milena topic create $topic --partitions {{ int .Values.nodes }}

@@ -105,6 +105,9 @@ fn of_node(config: &ServerConfig) -> Result<OwnSecrets, Problem> {
 
 fn add_environment(own: &mut OwnSecrets) {
     own.variables.extend(JAVA_VARIABLES.map(str::to_owned));
+    // The Helm chart's super user has this password.
+    own.variables.insert("NODES_PASSWORD".to_owned());
+
     for (name, value) in sources::variables() {
         let is_ours = VARIABLE_PREFIXES
             .iter()

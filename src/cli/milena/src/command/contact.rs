@@ -19,6 +19,7 @@ pub const PAUSE: Duration = Duration::from_millis(100);
 pub const SILENCE_MAX: Duration = Duration::from_secs(3);
 
 /// Why a command has no client.
+#[derive(Debug)]
 pub enum ContactError {
     /// A broker has refused the login or the certificate.
     LoginRefused(Problem),

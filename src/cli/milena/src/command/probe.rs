@@ -26,11 +26,7 @@ pub struct Probe {
 
 /// Fails with the node's reason if its answer is no.
 pub async fn run(runtime: &Runtime, probe: Probe) -> Result<(), Problem> {
-    let http = probe.configuration.read(None)?.node.http;
-    let url = sibling_url(&http, &http.metrics, None)
-        .ok_or("http.listeners has no metrics:// address with a port")?;
-
-    let response = HttpClient::new(runtime, url, TIMEOUT)
+    let response = client(runtime, probe.configuration)?
         .send(Method::GET, &format!("/{}", probe.path), None)
         .await
         .map_err(|error| error.to_string())?;
@@ -41,4 +37,12 @@ pub async fn run(runtime: &Runtime, probe: Probe) -> Result<(), Problem> {
     }
     output::line(answer);
     Ok(())
+}
+
+/// A client of the metrics listener of the node with `configuration`.
+pub fn client(runtime: &Runtime, configuration: Configuration) -> Result<HttpClient, Problem> {
+    let http = configuration.read(None)?.node.http;
+    let url = sibling_url(&http, &http.metrics, None)
+        .ok_or("http.listeners has no metrics:// address with a port")?;
+    Ok(HttpClient::new(runtime, url, TIMEOUT))
 }

@@ -3,6 +3,9 @@
 use milena_http::StatusCode;
 use serde_json::Value;
 
+/// How often a request is sent while the server is away or overloaded.
+const ATTEMPTS_MAX: u32 = 60;
+
 /// Why one attempt has failed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Failure {
@@ -51,6 +54,7 @@ pub enum Next {
 pub struct Attempts {
     is_dry_run: bool,
     may_have_succeeded: bool,
+    count: u32,
 }
 
 impl Attempts {
@@ -58,13 +62,16 @@ impl Attempts {
         Attempts {
             is_dry_run,
             may_have_succeeded: false,
+            count: 0,
         }
     }
 
     pub fn after(&mut self, failure: Failure) -> Next {
+        self.count += 1;
         self.may_have_succeeded |= failure == Failure::Unknown;
         match failure {
             Failure::Exists if self.may_have_succeeded => Next::Succeed,
+            _ if self.count == ATTEMPTS_MAX => Next::Fail,
             // A quota goes on counting a deleted object for a moment.
             Failure::QuotaFull if !self.is_dry_run => Next::Repeat,
             Failure::Unknown | Failure::Throttled => Next::Repeat,

@@ -6,12 +6,12 @@ use std::time::Duration;
 use milena_broker_admin::quorum;
 use milena_client::Client;
 use milena_runtime::Runtime;
-use milena_terminal::{Problem, output};
+use milena_terminal::output;
 
+use super::error::{Error, Refusal, Unreachable};
 use super::node::{CLIENT_FILE, write};
 use super::release::options;
 use crate::command::Bootstrap;
-use crate::command::contact::ContactError;
 
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// Longer than an election, and than the session of a broker that was killed.
@@ -25,7 +25,7 @@ pub struct Cluster {
 
 impl Cluster {
     /// Connects with the first of these client properties that work.
-    pub async fn connect(runtime: &Runtime, candidates: &[&str]) -> Result<Cluster, ContactError> {
+    pub async fn connect(runtime: &Runtime, candidates: &[&str]) -> Result<Cluster, Unreachable> {
         let mut problems = Vec::new();
         for properties in candidates {
             match Cluster::connect_with(runtime, properties).await {
@@ -33,31 +33,19 @@ impl Cluster {
                 Err(problem) => problems.push(problem),
             }
         }
-
-        let all = Vec::from_iter(problems.iter().map(ContactError::to_string)).join("; ");
-        if problems
-            .iter()
-            .any(|problem| matches!(problem, ContactError::LoginRefused(_)))
-        {
-            return Err(ContactError::LoginRefused(all));
-        }
-        Err(ContactError::Other(all))
+        Err(Unreachable::Tried(problems))
     }
 
     /// Running nodes only warn of another id, but a new volume would get it, and could not join.
-    pub async fn check_id(&self, wanted: &str) -> Result<(), Problem> {
-        let described = self
-            .client
-            .describe_cluster()
-            .await
-            .map_err(|error| error.to_string())?;
+    pub async fn check_id(&self, wanted: &str) -> Result<(), Error> {
+        let described = self.client.describe_cluster().await?;
         match described.cluster_id {
-            Some(id) if id != wanted => Err(format!("clusterId must stay {id}")),
+            Some(id) if id != wanted => Err(Refusal::OtherClusterId(id).into()),
             _ => Ok(()),
         }
     }
 
-    pub async fn voters(&self) -> Result<Vec<i32>, Problem> {
+    pub async fn voters(&self) -> Result<Vec<i32>, Error> {
         let (_, quorum) = quorum::describe(&self.client).await?;
         Ok(quorum
             .current_voters
@@ -67,18 +55,20 @@ impl Cluster {
     }
 
     /// The registered brokers, also those that do not run.
-    pub async fn brokers(&self) -> Result<Vec<i32>, Problem> {
-        let brokers = self.client.registered_brokers().await;
-        let brokers = brokers.map_err(|error| error.to_string())?;
+    pub async fn brokers(&self) -> Result<Vec<i32>, Error> {
+        let brokers = self.client.registered_brokers().await?;
         Ok(brokers.iter().map(|broker| broker.id.get()).collect())
     }
 
-    async fn connect_with(runtime: &Runtime, properties: &str) -> Result<Cluster, ContactError> {
+    async fn connect_with(runtime: &Runtime, properties: &str) -> Result<Cluster, Error> {
         write(CLIENT_FILE, properties)?;
         let bootstrap: Bootstrap = options(&["--command-config", CLIENT_FILE])?;
-        let (client, _) = bootstrap.client_and_config(runtime).await?;
+        let (client, _) = bootstrap
+            .client_and_config(runtime)
+            .await
+            .map_err(Error::Contact)?;
 
-        quorum::describe(&client).await.map_err(String::from)?;
+        quorum::describe(&client).await?;
         Ok(Cluster { client, bootstrap })
     }
 }

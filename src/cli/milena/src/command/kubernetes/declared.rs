@@ -9,10 +9,11 @@ use milena_client::{
     AclBinding, AclFilter, Client, ClientError, ConfigChange, Configured, NewTopic, Permission,
     ScramMechanism, ScramUser,
 };
-use milena_terminal::{Problem, output};
+use milena_terminal::output;
 use milena_types::{ErrorCode, TopicName};
 
 use super::api::Api;
+use super::error::{Error, Refusal};
 use super::release::{Declared, Release, Topic, options, variable};
 use super::state::{self, Item};
 use crate::command::acl::selection::Selection;
@@ -27,28 +28,26 @@ struct Rule {
 }
 
 /// Finds the mistakes that need no cluster.
-pub fn check(declared: &Declared) -> Result<(), Problem> {
+pub fn check(declared: &Declared) -> Result<(), Error> {
     for topic in &declared.topics {
         name_of(topic)?;
     }
     for (index, user) in declared.users.iter().enumerate() {
-        users::check_name(user)?;
+        users::check_name(user).map_err(Refusal::InvalidUser)?;
         password(index, user)?;
     }
     acls(declared).map(drop)
 }
 
 /// Creates before it removes: between a rule and its replacement, clients would be denied, or let in.
-pub async fn apply(api: &Api, release: &Release, client: &Client) -> Result<(), Problem> {
+pub async fn apply(api: &Api, release: &Release, client: &Client) -> Result<(), Error> {
     let declared = &release.declared;
     let wanted = items(declared)?;
     let mut created = state::created(api, release).await?;
 
     // The note comes first, so that a later Job can take back what a failed one has created.
     if !wanted.is_subset(&created) {
-        let existing = existing(client, declared)
-            .await
-            .map_err(|error| error.to_string())?;
+        let existing = existing(client, declared).await?;
         created.extend(wanted.difference(&existing).cloned());
         state::set_created(api, release, &created).await?;
     }
@@ -62,13 +61,13 @@ pub async fn apply(api: &Api, release: &Release, client: &Client) -> Result<(), 
             Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => {
                 output::problem("an earlier ACL stays stored until there is an authorizer again");
             }
-            Err(error) => return Err(error.to_string()),
+            Err(error) => return Err(error.into()),
         }
     }
     state::set_created(api, release, &created).await
 }
 
-fn items(declared: &Declared) -> Result<BTreeSet<Item>, Problem> {
+fn items(declared: &Declared) -> Result<BTreeSet<Item>, Error> {
     let mut items = BTreeSet::from_iter(acls(declared)?.iter().map(acl_item));
     items.extend(declared.users.iter().cloned().map(Item::User));
     for topic in &declared.topics {
@@ -150,13 +149,10 @@ async fn withdraw(client: &Client, declared: &Declared, item: &Item) -> Result<(
 }
 
 /// Creates or updates all that is declared.
-async fn create(client: &Client, declared: &Declared) -> Result<(), Problem> {
+async fn create(client: &Client, declared: &Declared) -> Result<(), Error> {
     let acls = acls(declared)?;
     if !acls.is_empty() {
-        client
-            .create_acls(&acls)
-            .await
-            .map_err(|error| format!("acls: {error}"))?;
+        client.create_acls(&acls).await.map_err(Error::Acls)?;
     }
 
     let mechanisms = ScramUser::from_iter(
@@ -165,13 +161,10 @@ async fn create(client: &Client, declared: &Declared) -> Result<(), Problem> {
     for (index, user) in declared.users.iter().enumerate() {
         users::set_password(client, user, &password(index, user)?, None, &mechanisms)
             .await
-            .map_err(|error| format!("user {user}: {error}"))?;
+            .map_err(|error| Error::User(user.clone(), Box::new(error)))?;
     }
 
-    let existing = client
-        .list_topics()
-        .await
-        .map_err(|error| error.to_string())?;
+    let existing = client.list_topics().await?;
     for topic in &declared.topics {
         let name = name_of(topic)?;
         let Some(info) = existing.topics.get(&name) else {
@@ -181,7 +174,7 @@ async fn create(client: &Client, declared: &Declared) -> Result<(), Problem> {
                 topic.replication_factor.unwrap_or(-1),
             );
             new.configs.extend(topic.settings.clone());
-            topic::create(client, new).await?;
+            topic::create(client, new).await.map_err(Error::Command)?;
             continue;
         };
 
@@ -190,7 +183,9 @@ async fn create(client: &Client, declared: &Declared) -> Result<(), Problem> {
         // Failing for what cannot be undone would make every rollback fail.
         let count = i32::try_from(info.partitions.len()).unwrap_or(i32::MAX);
         match topic.partitions {
-            Some(total) if total > count => topic::grow::grow(client, &name, count, total).await?,
+            Some(total) if total > count => topic::grow::grow(client, &name, count, total)
+                .await
+                .map_err(Error::Command)?,
             Some(total) if total < count => {
                 output::problem(format_args!("{name} keeps its {count} partitions"))
             }
@@ -210,7 +205,7 @@ async fn create(client: &Client, declared: &Declared) -> Result<(), Problem> {
     Ok(())
 }
 
-async fn alter(client: &Client, topic: &Topic) -> Result<(), Problem> {
+async fn alter(client: &Client, topic: &Topic) -> Result<(), Error> {
     let mut changes = Vec::new();
     for (key, value) in topic.settings.clone() {
         changes.push(ConfigChange::Set(key, value));
@@ -220,7 +215,7 @@ async fn alter(client: &Client, topic: &Topic) -> Result<(), Problem> {
     }
 
     let altered = client.alter(Configured::Topic(&topic.name), &changes).await;
-    altered.map_err(|error| format!("topic {}: {error}", topic.name))
+    altered.map_err(|error| Error::Topic(topic.name.clone(), Box::new(error)))
 }
 
 fn is_declared(declared: &Declared, name: &str) -> bool {
@@ -247,31 +242,33 @@ fn acl_item(acl: &AclBinding) -> Item {
     Item::Acl(fields.map(str::to_owned).into())
 }
 
-fn name_of(topic: &Topic) -> Result<TopicName, Problem> {
-    TopicName::new(&topic.name).map_err(|error| format!("topics: {error}"))
+fn name_of(topic: &Topic) -> Result<TopicName, Refusal> {
+    TopicName::new(&topic.name).map_err(Refusal::InvalidTopic)
 }
 
-fn password(index: usize, user: &str) -> Result<String, Problem> {
+fn password(index: usize, user: &str) -> Result<String, Refusal> {
     let text = variable(&format!("USER_PASSWORD_{index}")).unwrap_or_default();
     match text.trim_end_matches(['\r', '\n']) {
-        "" => Err(format!(
-            "user {user}: its Secret is missing, or has no password under that key"
-        )),
+        "" => Err(Refusal::NoUserPassword(user.to_owned())),
         password => Ok(password.to_owned()),
     }
 }
 
-fn acls(declared: &Declared) -> Result<Vec<AclBinding>, Problem> {
+fn acls(declared: &Declared) -> Result<Vec<AclBinding>, Error> {
     let mut acls = Vec::new();
     for (index, words) in declared.acls.iter().enumerate() {
-        let about = |problem: Problem| format!("acls[{index}]: {problem}");
+        let about = |cause: Error| Refusal::InvalidAcl {
+            index,
+            cause: Box::new(cause),
+        };
         let rule: Rule = options(words).map_err(about)?;
         let permission = if rule.deny {
             Permission::Deny
         } else {
             Permission::Allow
         };
-        acls.extend(rule.selection.acls(permission).map_err(about)?);
+        let selected = rule.selection.acls(permission).map_err(Error::Command);
+        acls.extend(selected.map_err(about)?);
     }
     acls.sort();
     acls.dedup();

@@ -1,15 +1,17 @@
 //! What Kubernetes has of a release now.
 
-use milena_terminal::Problem;
 use serde_json::Value;
 
 use super::api::{Api, CLAIM, POD, STATEFUL_SET, items, text};
+use super::error::Error;
 use super::release::{CLIENT_PROPERTIES, Group, Release, SERVER_PROPERTIES};
 
 /// The annotation of a claim that says what the cluster needs its volume for.
 pub const ROLE: &str = "milena/role";
 /// The annotation of a pod that has [`Group::checksum`].
 const CHECKSUM: &str = "milena/checksum";
+/// The annotation of a pod that has the id of the last step in a change of the nodes' password.
+pub const PASSWORD_STEP: &str = "milena/password-step";
 
 #[derive(Default)]
 pub struct Live {
@@ -29,6 +31,7 @@ pub struct Set {
     /// That of its template; `None` until its controller has seen the last change.
     pub revision: Option<String>,
     pub checksum: String,
+    pub password_step: String,
     pub size: String,
     pub class_name: String,
 }
@@ -65,7 +68,7 @@ pub struct Claim {
 }
 
 impl Live {
-    pub async fn read(api: &Api, release: &Release) -> Result<Live, Problem> {
+    pub async fn read(api: &Api, release: &Release) -> Result<Live, Error> {
         let sets = api.list(STATEFUL_SET, &release.selector).await?;
         let pods = api.list(POD, &release.selector).await?;
         let claims = api.list(CLAIM, &release.selector).await?;
@@ -95,6 +98,7 @@ impl Set {
         let spec = &object["spec"];
         let status = &object["status"];
         let claim = &spec["volumeClaimTemplates"][0]["spec"];
+        let annotations = &spec["template"]["metadata"]["annotations"];
         let strategy = &spec["updateStrategy"];
         let is_observed = status["observedGeneration"] == object["metadata"]["generation"];
 
@@ -104,7 +108,8 @@ impl Set {
             partition: (strategy["type"] != "OnDelete")
                 .then(|| number(&strategy["rollingUpdate"]["partition"])),
             revision: is_observed.then(|| text(&status["updateRevision"])),
-            checksum: text(&spec["template"]["metadata"]["annotations"][CHECKSUM]),
+            checksum: text(&annotations[CHECKSUM]),
+            password_step: text(&annotations[PASSWORD_STEP]),
             size: text(&claim["resources"]["requests"]["storage"]),
             class_name: text(&claim["storageClassName"]),
         }

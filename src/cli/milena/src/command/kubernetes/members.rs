@@ -6,12 +6,13 @@
 use milena_broker_admin::moves::{Pace, all_partitions, reassignments, settled};
 use milena_broker_admin::{brokers, cordon, drain};
 use milena_host::Host;
-use milena_terminal::{Problem, output};
+use milena_terminal::output;
 use milena_types::NodeId;
 use serde_json::json;
 
 use super::api::{Api, CLAIM};
 use super::cluster::{Cluster, patiently};
+use super::error::{Error, Refusal};
 use super::live::{Claim, Live, ROLE};
 use super::release::{Member, Release};
 use crate::command::cluster::{add, forget, remove};
@@ -56,7 +57,7 @@ impl Members<'_> {
     }
 
     /// Fails if the remaining brokers cannot take the partitions of those that go.
-    pub async fn check_shrink(&self, cluster: &Cluster) -> Result<(), Problem> {
+    pub async fn check_shrink(&self, cluster: &Cluster) -> Result<(), Error> {
         let leaving = self.leaving(cluster).await?.len();
         if leaving == 0 {
             return Ok(());
@@ -64,26 +65,22 @@ impl Members<'_> {
 
         let remaining = cluster.brokers().await?.len().saturating_sub(leaving);
         let under_way = reassignments(&cluster.client).await?;
-        let topics = cluster
-            .client
-            .list_topics()
-            .await
-            .map_err(|error| error.to_string())?;
+        let topics = cluster.client.list_topics().await?;
         let topics = settled(topics, &under_way);
         for (partition, info) in all_partitions(&topics) {
             if info.replicas.len() > remaining {
-                return Err(format!(
-                    "{partition} is on {} brokers, and {remaining} would remain: reduce the number \
-                     of replicas first",
-                    info.replicas.len()
-                ));
+                return Err(Error::Refused(Refusal::TooFewBrokers {
+                    partition,
+                    replicas: info.replicas.len(),
+                    remaining,
+                }));
             }
         }
         Ok(())
     }
 
     /// Kubernetes deletes all surplus pods at once, so their partitions and votes must go before.
-    pub async fn shrink(&self, host: &Host, cluster: &Cluster) -> Result<(), Problem> {
+    pub async fn shrink(&self, host: &Host, cluster: &Cluster) -> Result<(), Error> {
         let runtime = &self.api.runtime;
         let leaving = patiently(runtime, async || self.leaving(cluster).await).await?;
 
@@ -128,20 +125,24 @@ impl Members<'_> {
     }
 
     /// Once all pods run: completes a shrink, or undoes one that Helm has not carried out.
-    pub async fn settle(&self, cluster: &Cluster) -> Result<(), Problem> {
+    pub async fn settle(&self, cluster: &Cluster) -> Result<(), Error> {
         let runtime = &self.api.runtime;
 
         // A controller joins by itself only once after each start.
         let voters = cluster.voters().await?;
         for member in self.release.members() {
             if member.is_voter && !voters.contains(&member.id) {
-                add(runtime, &cluster.bootstrap, &voter_address(&member)?).await?;
+                add(runtime, &cluster.bootstrap, &voter_address(&member)?)
+                    .await
+                    .map_err(Error::Command)?;
             }
         }
         self.remove_voters(cluster).await?;
 
         for (id, _) in self.leaving(cluster).await? {
-            forget(runtime, &cluster.bootstrap, id, FOR_REAL).await?;
+            forget(runtime, &cluster.bootstrap, id, FOR_REAL)
+                .await
+                .map_err(Error::Command)?;
         }
 
         for (id, claim) in self.claims() {
@@ -160,7 +161,7 @@ impl Members<'_> {
         Ok(())
     }
 
-    async fn remove_voters(&self, cluster: &Cluster) -> Result<(), Problem> {
+    async fn remove_voters(&self, cluster: &Cluster) -> Result<(), Error> {
         let voters = cluster.voters().await?;
         for (id, _) in self.claims() {
             let stays = self
@@ -168,14 +169,16 @@ impl Members<'_> {
                 .member(id)
                 .is_some_and(|member| member.is_voter);
             if voters.contains(&id) && !stays {
-                remove(&self.api.runtime, &cluster.bootstrap, id, FOR_REAL).await?;
+                remove(&self.api.runtime, &cluster.bootstrap, id, FOR_REAL)
+                    .await
+                    .map_err(Error::Command)?;
             }
         }
         Ok(())
     }
 
     /// The registered brokers that the release does not have.
-    async fn leaving(&self, cluster: &Cluster) -> Result<Vec<(i32, &Claim)>, Problem> {
+    async fn leaving(&self, cluster: &Cluster) -> Result<Vec<(i32, &Claim)>, Error> {
         let brokers = cluster.brokers().await?;
         let mut leaving = self.claims();
         leaving.retain(|(id, _)| brokers.contains(id) && self.release.member(*id).is_none());
@@ -192,19 +195,19 @@ impl Members<'_> {
         claims
     }
 
-    async fn note(&self, claim: &Claim, role: &str) -> Result<(), Problem> {
+    async fn note(&self, claim: &Claim, role: &str) -> Result<(), Error> {
         let change = json!({ "metadata": { "annotations": { ROLE: role } } });
         self.api.patch(CLAIM, &claim.name, change).await
     }
 }
 
-fn voter_address(member: &Member) -> Result<String, Problem> {
+fn voter_address(member: &Member) -> Result<String, Error> {
     let layout = &member.group.layout;
     let listener = layout
         .listeners
         .iter()
         .find(|listener| listener.is_of_controller);
-    let port = listener.ok_or("the controllers have no listener")?.port;
+    let port = listener.ok_or(Refusal::NoControllerListener)?.port;
     Ok(format!(
         "{}@{}.{}:{port}",
         member.id, member.pod, layout.domain

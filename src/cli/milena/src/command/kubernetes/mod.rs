@@ -8,16 +8,19 @@ mod api;
 mod attempts;
 mod cluster;
 mod declared;
+mod error;
 mod finish;
 mod live;
 mod members;
 mod node;
+mod password;
 mod prepare;
 mod protocols;
 mod recover;
 mod release;
 mod rollout;
 mod state;
+mod stop;
 mod volumes;
 
 use clap::Subcommand;
@@ -29,6 +32,8 @@ use milena_terminal::Problem;
 pub enum Task {
     /// Write the settings of this pod's node, and run it
     Node,
+    /// Wait until this pod's node may stop
+    DelayStop(stop::Delay),
     /// Check the next release, and make room for it
     Prepare,
     /// Replace one pod after the other; then create topics, users and ACLs
@@ -40,10 +45,12 @@ pub enum Task {
 
 /// Runs `task`.
 pub async fn run(host: &Host, task: Task) -> Result<(), Problem> {
-    match task {
+    let outcome = match task {
         Task::Node => node::run(),
+        Task::DelayStop(delay) => stop::run(&host.runtime(), delay).await,
         Task::Prepare => prepare::run(host).await,
         Task::Finish => finish::run(&host.runtime()).await,
         Task::Recover(step) => recover::run(&host.runtime(), step).await,
-    }
+    };
+    outcome.map_err(|error| error.to_string())
 }

@@ -10,28 +10,25 @@ use std::path::Path;
 use std::process::Command;
 
 use milena_terminal::input::configuration::{Configuration, Configured};
-use milena_terminal::{Problem, output};
+use milena_terminal::output;
 
+use super::error::{Error, Refusal};
+use super::password::{self, Passwords};
 use super::release::{
     CLIENT_PROPERTIES, Layout, SERVER_PROPERTIES, json_variable, options, variable,
 };
 use super::state::FOUNDED_FILE;
 
-const SERVER_FILE: &str = "/etc/milena/server.properties";
+pub const SERVER_FILE: &str = "/etc/milena/server.properties";
 pub const CLIENT_FILE: &str = "/etc/milena/client.properties";
-/// How properties name the password of the nodes.
-pub const PASSWORD_REFERENCE: &str = "${chart:NODES_PASSWORD}";
 
 /// Becomes `milena serve`, and so returns only an error.
-pub fn run() -> Result<(), Problem> {
+pub fn run() -> Result<(), Error> {
     let layout: Layout = json_variable("CHART_LAYOUT")?;
     let pod = variable("POD_NAME")?;
 
     if !layout.rack_label.is_empty() && variable("KAFKA_BROKER_RACK")?.is_empty() {
-        return Err(format!(
-            "this pod has no label {}: rackLabel needs it on the machine, and Kubernetes 1.35",
-            layout.rack_label
-        ));
+        return Err(Refusal::NoRackLabel(layout.rack_label).into());
     }
 
     // Pod 0 may also have lost its volume. So even in a new release it founds the quorum only after
@@ -53,33 +50,50 @@ pub fn run() -> Result<(), Problem> {
     };
 
     write(CLIENT_FILE, &variable(CLIENT_PROPERTIES)?)?;
-    let program = std::env::current_exe().map_err(|error| error.to_string())?;
-    let error = Command::new(program)
+    let mut serve = Command::new(std::env::current_exe()?);
+    serve
         .args(["serve", "--if-empty", if_empty])
-        .args(write_settings(&layout, &pod)?)
-        // They may hold passwords, which a connector could read.
+        .args(write_settings(&layout, &pod)?);
+
+    // They may hold passwords, which a connector could read.
+    serve
         .env_remove(SERVER_PROPERTIES)
-        .env_remove(CLIENT_PROPERTIES)
-        .exec();
-    Err(format!("cannot start the node: {error}"))
+        .env_remove(CLIENT_PROPERTIES);
+    for name in password::COPY_VARIABLES {
+        serve.env_remove(name);
+    }
+
+    if let Ok(Passwords { sent, second }) = Passwords::of_this_pod() {
+        if second.is_none() && password::wanted().ok().as_ref() != Some(&sent) {
+            output::problem(
+                "the Secret of logins.secretName has changed, but the nodes keep their password \
+                 until the next `helm upgrade`",
+            );
+        }
+        // The user's settings may read the variable through a provider of their own.
+        serve.env(password::VARIABLE, sent);
+    }
+    Err(Error::Exec(serve.exec()))
 }
 
 /// The configuration with which `pod` would start.
-pub fn configuration(layout: &Layout, pod: &str) -> Result<Configured, Problem> {
-    options::<Configuration>(&write_settings(layout, pod)?)?.read(None)
+pub fn configuration(layout: &Layout, pod: &str) -> Result<Configured, Error> {
+    options::<Configuration>(&write_settings(layout, pod)?)?
+        .read(None)
+        .map_err(Error::Command)
 }
 
-pub fn write(path: &str, content: &str) -> Result<(), Problem> {
-    std::fs::write(path, content).map_err(|error| format!("{path}: {error}"))
+/// Writes a properties file. It gets the nodes' password, which `kubectl exec` has in no variable.
+pub fn write(path: &str, properties: &str) -> Result<(), Error> {
+    std::fs::write(path, password::fill_in(properties)?).map_err(|cause| Error::File {
+        path: path.to_owned(),
+        cause,
+    })
 }
 
 /// Writes the properties of `pod`, and returns the options that read them.
-fn write_settings(layout: &Layout, pod: &str) -> Result<Vec<String>, Problem> {
+fn write_settings(layout: &Layout, pod: &str) -> Result<Vec<String>, Error> {
     let shared = variable(SERVER_PROPERTIES)?;
-    if shared.contains(PASSWORD_REFERENCE) {
-        check_password(&variable("NODES_PASSWORD").unwrap_or_default())?;
-    }
-
     let number = number_of(pod)?;
     let id = layout.first_id + number;
     let is_controller = number < layout.controllers;
@@ -140,20 +154,7 @@ fn write_settings(layout: &Layout, pod: &str) -> Result<Vec<String>, Problem> {
     ])
 }
 
-/// The password becomes part of a JAAS text, between quotes.
-fn check_password(password: &str) -> Result<(), Problem> {
-    let is_plain = |byte: u8| byte.is_ascii_graphic() && !b"\"\\".contains(&byte);
-    if password.is_empty() || !password.bytes().all(is_plain) {
-        return Err(
-            "the Secret of logins.secretName needs the key `password`, in ASCII and without \
-                    spaces, line ends, double quotes or backslashes"
-                .to_owned(),
-        );
-    }
-    Ok(())
-}
-
-fn machine() -> Result<String, Problem> {
+fn machine() -> Result<String, Error> {
     let address = variable("HOST_IP")?;
     Ok(if address.contains(':') {
         format!("[{address}]")
@@ -162,9 +163,9 @@ fn machine() -> Result<String, Problem> {
     })
 }
 
-fn number_of(pod: &str) -> Result<i32, Problem> {
+fn number_of(pod: &str) -> Result<i32, Error> {
     let number = pod
         .rsplit_once('-')
         .and_then(|(_, number)| number.parse().ok());
-    number.ok_or_else(|| format!("{pod} is not a pod of a StatefulSet"))
+    number.ok_or_else(|| Error::UnnumberedPod(pod.to_owned()))
 }

@@ -6,11 +6,12 @@ use std::time::Duration;
 use milena_host::Host;
 use milena_runtime::Runtime;
 use milena_services::supervisor::Companions;
-use milena_terminal::{Problem, output};
+use milena_terminal::output;
 use serde_json::{Value, json};
 
 use super::api::{Api, CONFIG_MAP, JOB, POLL_INTERVAL, STATEFUL_SET, text};
 use super::cluster::{Cluster, patiently};
+use super::error::{Error, Refusal, Unreachable};
 use super::finish::set_partition;
 use super::live::{Live, Properties};
 use super::members::Members;
@@ -18,14 +19,13 @@ use super::protocols::Shared;
 use super::release::{CLIENT_PROPERTIES, Group, Release, SERVER_PROPERTIES, variable};
 use super::rollout::{self, Start};
 use super::volumes::Change;
-use super::{declared, node, state};
+use super::{declared, node, password, state};
 use crate::command::cluster::features::upgrade_quorum;
-use crate::command::contact::ContactError;
 
 /// How long a pod may take to restart before it counts as down.
 const RESTART_MAX: Duration = Duration::from_secs(30);
 
-pub async fn run(host: &Host) -> Result<(), Problem> {
+pub async fn run(host: &Host) -> Result<(), Error> {
     let runtime = &host.runtime();
     let release = &Release::read()?;
     let api = &Api::new(runtime)?;
@@ -41,7 +41,12 @@ pub async fn run(host: &Host) -> Result<(), Problem> {
         || state::is_founded(api, release).await?;
 
     // At an install, the Secrets that the settings need may not exist yet.
-    if has_run && !live.sets.is_empty() {
+    let is_upgrade = has_run && !live.sets.is_empty();
+    let has_logins = variable(SERVER_PROPERTIES)?.contains(password::REFERENCE);
+    if has_logins && (is_upgrade || variable(password::VARIABLE).is_ok()) {
+        password::wanted()?;
+    }
+    if is_upgrade {
         check_settings(runtime, release).await?;
         declared::check(&release.declared)?;
     }
@@ -70,10 +75,7 @@ pub async fn run(host: &Host) -> Result<(), Problem> {
         has_authorizer &= shared.has_authorizer();
     }
     if has_authorizer && !next.has_authorizer() && release.authorizer != Some(false) {
-        return Err(
-            "no ACL would count any more: if you mean that, upgrade with authorizer=false"
-                .to_owned(),
-        );
+        return Err(Refusal::AuthorizerDropped.into());
     }
 
     let mut storage = Vec::new();
@@ -82,29 +84,22 @@ pub async fn run(host: &Host) -> Result<(), Problem> {
     }
 
     // An upgrade that needs nothing of the cluster goes on without it, and so can repair it.
-    let cluster = connect(runtime, &running).await;
-    match &cluster {
+    let cluster = match connect(runtime, &running, &variable(CLIENT_PROPERTIES)?).await {
         Ok(_) if release.recovery.is_some() => {
-            return Err(
-                "recovery.enabled would stop all nodes, but the quorum has a leader".to_owned(),
-            );
+            return Err(Refusal::QuorumHasLeader.into());
         }
         Ok(cluster) => {
             cluster.check_id(&variable("CLUSTER_ID")?).await?;
-            members.check_shrink(cluster).await?;
+            members.check_shrink(&cluster).await?;
+            Some(cluster)
         }
-        Err(problem) if is_password_refused(&running, problem) => {
-            return Err(format!(
-                "the running nodes do not have the password of logins.secretName: restore it, or \
-                 delete all pods at once ({problem})"
-            ));
+        Err(cause) if is_password_refused(&running, &cause) => {
+            return Err(Refusal::OtherPassword(cause).into());
         }
-        Err(problem) if has_fixed_voters => {
-            return Err(format!(
-                "this release has fixed voters, and all must run to convert them: {problem}"
-            ));
+        Err(cause) if has_fixed_voters => {
+            return Err(Refusal::FixedVotersDown(cause).into());
         }
-        Err(problem) => {
+        Err(cause) => {
             let may_have_data = has_run || mounted.is_some();
             let shrinks = |group: &Group| {
                 live.set(group)
@@ -115,14 +110,12 @@ pub async fn run(host: &Host) -> Result<(), Problem> {
                 || loses_voters
                 || (may_have_data && release.groups.iter().any(shrinks))
             {
-                return Err(format!(
-                    "{} has partitions or a vote, which only a running cluster can move: keep nodes, \
-                     controllers and separateControllers as they were until it runs ({problem})",
-                    needed.unwrap_or("a pod")
-                ));
+                let pod = needed.unwrap_or("a pod").to_owned();
+                return Err(Refusal::ShrinkWhileDown { pod, cause }.into());
             }
+            None
         }
-    }
+    };
 
     if has_run {
         state::set_founded(api, release).await?;
@@ -141,9 +134,11 @@ pub async fn run(host: &Host) -> Result<(), Problem> {
             .await?;
     }
 
-    if let Ok(cluster) = &cluster {
+    if let Some(cluster) = &cluster {
         if has_fixed_voters {
-            patiently(runtime, async || upgrade_quorum(&cluster.client).await).await?;
+            patiently(runtime, async || upgrade_quorum(&cluster.client).await)
+                .await
+                .map_err(Error::Command)?;
         }
         members.shrink(host, cluster).await?;
     }
@@ -158,7 +153,7 @@ pub async fn run(host: &Host) -> Result<(), Problem> {
 }
 
 /// Gives a pod that is merely restarting the time to become ready.
-async fn after_restarts(api: &Api, release: &Release) -> Result<Live, Problem> {
+async fn after_restarts(api: &Api, release: &Release) -> Result<Live, Error> {
     let deadline = api.runtime.clock.now().after(RESTART_MAX);
     loop {
         let live = Live::read(api, release).await?;
@@ -172,43 +167,37 @@ async fn after_restarts(api: &Api, release: &Release) -> Result<Live, Problem> {
 }
 
 /// Does what a start does before it opens its directories.
-async fn check_settings(runtime: &Runtime, release: &Release) -> Result<(), Problem> {
+async fn check_settings(runtime: &Runtime, release: &Release) -> Result<(), Error> {
     for group in &release.groups {
         let config = node::configuration(&group.layout, &format!("{}-0", group.name))?.node;
-        milena_node::check_security(runtime, &config)
+        milena_node::check_security(runtime, &config).await?;
+        Companions::of(runtime, &config)
             .await
-            .map_err(|error| error.to_string())?;
-        Companions::of(runtime, &config).await?;
+            .map_err(Error::Command)?;
     }
     Ok(())
 }
 
 /// A cluster that refuses this Job's login looks like one without a quorum, but its pods do not.
-fn check_majority_is_down(release: &Release, live: &Live) -> Result<(), Problem> {
+fn check_majority_is_down(release: &Release, live: &Live) -> Result<(), Refusal> {
     let voters = Vec::from_iter(release.members().filter(|member| member.is_voter));
     let ready = voters
         .iter()
         .filter(|voter| live.pod(&voter.pod).is_some_and(|pod| pod.is_ready));
     if 2 * ready.count() > voters.len() {
-        return Err(
-            "recovery.enabled would stop all nodes, but most controllers are ready".to_owned(),
-        );
+        return Err(Refusal::ControllersAreReady);
     }
     Ok(())
 }
 
-fn check_same_cluster(running: &Shared, next: &Shared) -> Result<(), Problem> {
+fn check_same_cluster(running: &Shared, next: &Shared) -> Result<(), Refusal> {
     if running.controllers().first() != next.controllers().first() {
-        return Err(
-            "the controllers cannot move: separateControllers.enabled and clusterDomain must \
-                    stay as they were at the install"
-                .to_owned(),
-        );
+        return Err(Refusal::ControllersMove);
     }
 
     // Each node would start empty, as after a loss, and the update would go on.
     if running.main_directories() != next.main_directories() {
-        return Err("the data cannot move: metadata.log.dir and the first of log.dirs must stay as they are".to_owned());
+        return Err(Refusal::DataMoves);
     }
 
     // Also for a single node, or an upgrade that forgets its values would drop the logins.
@@ -216,15 +205,18 @@ fn check_same_cluster(running: &Shared, next: &Shared) -> Result<(), Problem> {
 }
 
 /// The next login may not work yet, and the running pods may have none, so both are tried.
-async fn connect(runtime: &Runtime, running: &[&Properties]) -> Result<Cluster, ContactError> {
+async fn connect(
+    runtime: &Runtime,
+    running: &[&Properties],
+    next: &str,
+) -> Result<Cluster, Unreachable> {
     if running.is_empty() {
-        return Err(ContactError::Other("no pod is ready".to_owned()));
+        return Err(Unreachable::NoReadyPod);
     }
 
-    let next = variable(CLIENT_PROPERTIES)?;
     let mut candidates =
         Vec::from_iter(running.iter().map(|properties| properties.client.as_str()));
-    candidates.push(&next);
+    candidates.push(next);
     candidates.retain(|properties| !properties.is_empty());
     candidates.dedup();
     patiently(runtime, async || {
@@ -234,19 +226,15 @@ async fn connect(runtime: &Runtime, running: &[&Properties]) -> Result<Cluster, 
 }
 
 /// Whether this Job has failed to log in as a node. A new pod could not join then.
-fn is_password_refused(running: &[&Properties], problem: &ContactError) -> bool {
-    matches!(problem, ContactError::LoginRefused(_))
+fn is_password_refused(running: &[&Properties], cause: &Unreachable) -> bool {
+    cause.is_login_refused()
         && running
             .iter()
-            .all(|properties| properties.client.contains(node::PASSWORD_REFERENCE))
+            .all(|properties| properties.client.contains(password::REFERENCE))
 }
 
 /// The content of the ConfigMap that the pods of an earlier chart mount, if there may be such pods.
-async fn mounted_files(
-    api: &Api,
-    release: &Release,
-    live: &Live,
-) -> Result<Option<Value>, Problem> {
+async fn mounted_files(api: &Api, release: &Release, live: &Live) -> Result<Option<Value>, Error> {
     let has_earlier_set = live.sets.iter().any(|set| set.checksum.is_empty());
     if !has_earlier_set && live.pods.iter().all(|pod| pod.properties.is_some()) {
         return Ok(None);
@@ -257,7 +245,7 @@ async fn mounted_files(
 }
 
 /// Those pods need their ConfigMap to stop and to restart. The Job after the upgrade deletes it.
-async fn keep_mounted_files(api: &Api, release: &Release) -> Result<(), Problem> {
+async fn keep_mounted_files(api: &Api, release: &Release) -> Result<(), Error> {
     let annotations = json!({
         "helm.sh/resource-policy": "keep",
         "argocd.argoproj.io/sync-options": "Prune=false",
@@ -266,7 +254,7 @@ async fn keep_mounted_files(api: &Api, release: &Release) -> Result<(), Problem>
     api.patch(CONFIG_MAP, &release.name, change).await
 }
 
-async fn hold_pods(api: &Api, group: &Group, live: &Live) -> Result<(), Problem> {
+async fn hold_pods(api: &Api, group: &Group, live: &Live) -> Result<(), Error> {
     let Some(set) = live.set(group) else {
         return Ok(());
     };

@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 
 use milena_config::read_properties;
-use milena_terminal::Problem;
+
+use super::error::{Error, Refusal};
 
 const FIXED_VOTERS: &str = "controller.quorum.voters";
 
@@ -12,9 +13,8 @@ const FIXED_VOTERS: &str = "controller.quorum.voters";
 pub struct Shared(BTreeMap<String, String>);
 
 impl Shared {
-    pub fn parse(text: &str) -> Result<Shared, Problem> {
-        let settings =
-            read_properties(text.as_bytes(), "settings").map_err(|error| error.to_string())?;
+    pub fn parse(text: &str) -> Result<Shared, Error> {
+        let settings = read_properties(text.as_bytes(), "settings")?;
         let pairs = settings
             .into_iter()
             .map(|setting| (setting.key, setting.value));
@@ -47,20 +47,18 @@ impl Shared {
     }
 
     /// Fails unless each side has the listeners at which the other connects to it.
-    pub fn check_reaches(&self, next: &Shared) -> Result<(), Problem> {
+    pub fn check_reaches(&self, next: &Shared) -> Result<(), Refusal> {
         for side in [self, next] {
             for key in ["controller.listener.names", "inter.broker.listener.name"] {
                 let listener = side.list(key).next().unwrap_or_default();
                 let before = self.protocol(listener);
                 let after = next.protocol(listener);
                 if before != after {
-                    return Err(format!(
-                        "old and new pods could not reach each other: the listener {listener} is \
-                         {before} now, and would be {after}. If you meant no such change, pass the \
-                         release's values again. Take logins.stage through offer, use \
-                         and require, one upgrade for each. For another change of protocols, delete \
-                         the StatefulSets first, which stops the cluster and keeps its volumes"
-                    ));
+                    return Err(Refusal::OtherProtocol {
+                        listener: listener.to_owned(),
+                        before: before.to_owned(),
+                        after: after.to_owned(),
+                    });
                 }
             }
         }

@@ -6,10 +6,11 @@ use clap::Subcommand;
 use milena_node::StoppedNode;
 use milena_recovery::{Choices, Plan, Survey, apply};
 use milena_runtime::Runtime;
-use milena_terminal::{Problem, output};
+use milena_terminal::output;
 use serde_json::json;
 
 use super::api::{Api, SECRET, text};
+use super::error::{Error, Refusal};
 use super::node;
 use super::release::{Recovery, Release};
 use crate::command::cluster::recover::show_plan;
@@ -30,20 +31,15 @@ pub enum Step {
     Apply { id: i32 },
 }
 
-pub async fn run(runtime: &Runtime, step: Step) -> Result<(), Problem> {
+pub async fn run(runtime: &Runtime, step: Step) -> Result<(), Error> {
     let release = &Release::read()?;
-    let recovery = release
-        .recovery
-        .as_ref()
-        .ok_or("recovery.enabled is not set")?;
+    let recovery = release.recovery.as_ref().ok_or(Refusal::NoRecovery)?;
     let api = &Api::new(runtime)?;
 
     match step {
         Step::Survey { id } => {
             let node = open(runtime, release, id).await?;
-            let survey = Survey::take(&node)
-                .await
-                .map_err(|error| error.to_string())?;
+            let survey = Survey::take(&node).await?;
             store(api, release, &survey).await?;
         }
         Step::Plan => {
@@ -57,17 +53,11 @@ pub async fn run(runtime: &Runtime, step: Step) -> Result<(), Problem> {
         Step::Apply { id } => {
             let plan = plan(api, release, recovery).await?;
             if plan.id() != recovery.plan {
-                return Err(format!(
-                    "these surveys and values do not give plan {}: upgrade with an empty \
-                     recovery.plan, and read the new plan",
-                    recovery.plan
-                ));
+                return Err(Refusal::OtherPlan(recovery.plan.clone()).into());
             }
 
             let node = open(runtime, release, id).await?;
-            let kept = apply(&node, &plan)
-                .await
-                .map_err(|error| error.to_string())?;
+            let kept = apply(&node, &plan).await?;
             output::line(format_args!("the old metadata log is kept as {kept}"));
         }
     }
@@ -75,10 +65,8 @@ pub async fn run(runtime: &Runtime, step: Step) -> Result<(), Problem> {
 }
 
 /// An empty volume is formatted, so that new controllers can take the place of all old ones.
-async fn open(runtime: &Runtime, release: &Release, id: i32) -> Result<StoppedNode, Problem> {
-    let member = release
-        .member(id)
-        .ok_or_else(|| format!("there is no node {id}"))?;
+async fn open(runtime: &Runtime, release: &Release, id: i32) -> Result<StoppedNode, Error> {
+    let member = release.member(id).ok_or(Refusal::UnknownNode(id))?;
     let configured = node::configuration(&member.group.layout, &member.pod)?;
     at_first_start(
         runtime,
@@ -86,21 +74,18 @@ async fn open(runtime: &Runtime, release: &Release, id: i32) -> Result<StoppedNo
         &configured.first_start,
         Some(IfEmpty::Join),
     )
-    .await?;
+    .await
+    .map_err(Error::Command)?;
 
-    StoppedNode::open(runtime, configured.node)
-        .await
-        .map_err(|error| error.to_string())
+    Ok(StoppedNode::open(runtime, configured.node).await?)
 }
 
-async fn plan(api: &Api, release: &Release, recovery: &Recovery) -> Result<Plan, Problem> {
+async fn plan(api: &Api, release: &Release, recovery: &Recovery) -> Result<Plan, Error> {
     let mut surveys = Vec::new();
     for member in release.members() {
         if !recovery.lost.contains(&member.id) {
             let survey = load(api, release, member.id).await;
-            surveys.push(
-                survey.map_err(|problem| format!("the survey of {}: {problem}", member.pod))?,
-            );
+            surveys.push(survey.map_err(|cause| Error::Survey(member.pod, Box::new(cause)))?);
         }
     }
 
@@ -109,18 +94,13 @@ async fn plan(api: &Api, release: &Release, recovery: &Recovery) -> Result<Plan,
         metadata_of: recovery.metadata_of,
         holds_retention: recovery.hold_retention,
     };
-    Plan::new(surveys, &choices).map_err(|error| error.to_string())
+    Ok(Plan::new(surveys, &choices)?)
 }
 
-async fn store(api: &Api, release: &Release, survey: &Survey) -> Result<(), Problem> {
-    let packed = zstd::encode_all(&survey.encode()[..], COMPRESSION_LEVEL)
-        .map_err(|error| error.to_string())?;
+async fn store(api: &Api, release: &Release, survey: &Survey) -> Result<(), Error> {
+    let packed = zstd::encode_all(&survey.encode()[..], COMPRESSION_LEVEL)?;
     if packed.len() > SECRET_BYTES_MAX {
-        return Err(format!(
-            "the survey has {} bytes, more than a Secret holds: use `milena cluster recover` in pods \
-             of your own",
-            packed.len()
-        ));
+        return Err(Refusal::SurveyTooLarge(packed.len()).into());
     }
 
     let change = json!({ "data": { "survey": BASE64_STANDARD.encode(packed) } });
@@ -128,18 +108,16 @@ async fn store(api: &Api, release: &Release, survey: &Survey) -> Result<(), Prob
         .await
 }
 
-async fn load(api: &Api, release: &Release, id: i32) -> Result<Survey, Problem> {
+async fn load(api: &Api, release: &Release, id: i32) -> Result<Survey, Error> {
     let secret = api.require(SECRET, &secret_name(release, id)).await?;
     let encoded = text(&secret["data"]["survey"]);
     if encoded.is_empty() {
-        return Err("there is none: upgrade with an empty recovery.plan first".to_owned());
+        return Err(Refusal::NoSurvey.into());
     }
 
-    let packed = BASE64_STANDARD
-        .decode(encoded)
-        .map_err(|error| error.to_string())?;
-    let bytes = zstd::decode_all(&packed[..]).map_err(|error| error.to_string())?;
-    Survey::decode(&bytes).map_err(|error| error.to_string())
+    let packed = BASE64_STANDARD.decode(encoded)?;
+    let bytes = zstd::decode_all(&packed[..])?;
+    Ok(Survey::decode(&bytes)?)
 }
 
 fn secret_name(release: &Release, id: i32) -> String {

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use clap::{Args, Command};
 use milena_config::ConfigSources;
-use milena_terminal::Problem;
 use milena_terminal::input::sources::LocalSources;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+
+use super::error::Error;
 
 /// The variable with the settings that all nodes share.
 pub const SERVER_PROPERTIES: &str = "CHART_SERVER_PROPERTIES";
@@ -109,7 +110,7 @@ pub struct Member<'a> {
 }
 
 impl Release {
-    pub fn read() -> Result<Release, Problem> {
+    pub fn read() -> Result<Release, Error> {
         json_variable("CHART_RELEASE")
     }
 
@@ -145,21 +146,22 @@ impl Group {
     }
 }
 
-pub fn variable(name: &str) -> Result<String, Problem> {
+pub fn variable(name: &str) -> Result<String, Error> {
     let value = LocalSources.variable(name);
-    value.ok_or_else(|| format!("the variable {name} is not set"))
+    value.ok_or_else(|| Error::NoVariable(name.to_owned()))
 }
 
-pub fn json_variable<T: DeserializeOwned>(name: &str) -> Result<T, Problem> {
-    serde_json::from_str(&variable(name)?).map_err(|error| {
-        format!("{name}: {error}; the chart and the image must be of the same version")
+pub fn json_variable<T: DeserializeOwned>(name: &str) -> Result<T, Error> {
+    serde_json::from_str(&variable(name)?).map_err(|cause| Error::OtherVersion {
+        name: name.to_owned(),
+        cause,
     })
 }
 
 /// Reads `words` as the options of another command.
-pub fn options<T: Args>(words: &[impl AsRef<str>]) -> Result<T, Problem> {
+pub fn options<T: Args>(words: &[impl AsRef<str>]) -> Result<T, Error> {
     T::augment_args(Command::new("milena").no_binary_name(true))
         .try_get_matches_from(words.iter().map(|word| word.as_ref().to_owned()))
         .and_then(|matches| T::from_arg_matches(&matches))
-        .map_err(|error| error.to_string())
+        .map_err(Error::Options)
 }

@@ -29,7 +29,11 @@ pub enum Step {
     Delete(String),
     /// The StatefulSet gets this partition.
     Release(String, i32),
-    Fail(String),
+    /// This pod keeps crashing with the new template.
+    Fail {
+        pod: String,
+        trouble: String,
+    },
     Done,
 }
 
@@ -81,7 +85,10 @@ pub fn next(groups: &[Group], live: &Live) -> Step {
 
             let is_current = pod.revision == *revision;
             if is_down(pod) && is_current && is_crashing(pod) {
-                return Step::Fail(format!("{name} does not start: {}", pod.trouble));
+                return Step::Fail {
+                    pod: name,
+                    trouble: pod.trouble.clone(),
+                };
             }
             if is_down(pod) && !is_current && set.partition.is_none_or(|first| number >= first) {
                 return Step::Delete(name);

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use milena_terminal::Problem;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::api::{Api, CONFIG_MAP, SERVICE};
+use super::error::Error;
 use super::release::Release;
 
 /// Exists in a node's pod once the cluster has run.
@@ -25,12 +25,12 @@ pub enum Item {
     },
 }
 
-pub async fn is_founded(api: &Api, release: &Release) -> Result<bool, Problem> {
+pub async fn is_founded(api: &Api, release: &Release) -> Result<bool, Error> {
     Ok(api.get(CONFIG_MAP, &name(release)).await?.is_some())
 }
 
 /// Notes that the cluster has run. From now on, empty volumes mean a loss.
-pub async fn set_founded(api: &Api, release: &Release) -> Result<(), Problem> {
+pub async fn set_founded(api: &Api, release: &Release) -> Result<(), Error> {
     if !is_founded(api, release).await? {
         let object =
             json!({ "metadata": { "name": name(release) }, "data": { "founded": "true" } });
@@ -53,17 +53,21 @@ pub async fn set_founded(api: &Api, release: &Release) -> Result<(), Problem> {
 }
 
 /// What the cluster did not have before the chart asked for it.
-pub async fn created(api: &Api, release: &Release) -> Result<BTreeSet<Item>, Problem> {
+pub async fn created(api: &Api, release: &Release) -> Result<BTreeSet<Item>, Error> {
     let object = api.require(CONFIG_MAP, &name(release)).await?;
-    serde_json::from_str(object["data"]["created"].as_str().unwrap_or("[]"))
-        .map_err(|error| format!("the ConfigMap {}: {error}", name(release)))
+    serde_json::from_str(object["data"]["created"].as_str().unwrap_or("[]")).map_err(|cause| {
+        Error::InvalidState {
+            name: name(release),
+            cause,
+        }
+    })
 }
 
 pub async fn set_created(
     api: &Api,
     release: &Release,
     items: &BTreeSet<Item>,
-) -> Result<(), Problem> {
+) -> Result<(), Error> {
     let change = json!({ "data": { "created": json!(items).to_string() } });
     api.patch(CONFIG_MAP, &name(release), change).await
 }

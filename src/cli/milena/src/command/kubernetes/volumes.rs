@@ -10,11 +10,12 @@
 //! 4. **Only a claim without a volume is deleted.** Kubernetes checks that the claim has not
 //!    changed since it was seen without one. Otherwise a node could lose a volume that it has just got.
 
-use milena_terminal::{Problem, output};
+use milena_terminal::output;
 use serde_json::{Value, json};
 
 use super::api::{Api, CLAIM, POD, POLL_INTERVAL, STATEFUL_SET};
 use super::attempts::Failure;
+use super::error::{Error, Refusal};
 use super::live::{Claim, Live};
 use super::release::Group;
 
@@ -29,7 +30,7 @@ pub struct Change<'a> {
 
 impl<'a> Change<'a> {
     /// Fails if the change is impossible, and changes nothing.
-    pub async fn plan(api: &Api, group: &'a Group, live: &'a Live) -> Result<Change<'a>, Problem> {
+    pub async fn plan(api: &Api, group: &'a Group, live: &'a Live) -> Result<Change<'a>, Error> {
         let wanted = bytes(&group.size)?;
         let (has_new_size, has_new_class) = match live.set(group) {
             Some(set) => (
@@ -66,14 +67,17 @@ impl<'a> Change<'a> {
             }
 
             if has_new_class && !group.class_name.is_empty() && *class_name != group.class_name {
-                return Err(format!(
-                    "storage.className cannot change: {name} has a volume of the class `{class_name}`"
-                ));
+                return Err(Error::Refused(Refusal::OtherClass {
+                    claim: name.clone(),
+                    class: class_name.clone(),
+                }));
             }
             if bytes(size)? < wanted {
                 let checked = api.check_patch(CLAIM, name, request(group)).await;
-                checked
-                    .map_err(|problem| format!("storage.size must stay at {size}: {problem}"))?;
+                checked.map_err(|cause| Refusal::FixedSize {
+                    size: size.clone(),
+                    cause: Box::new(cause),
+                })?;
                 change.too_small.push(claim);
             } else if bytes(size)? > wanted {
                 output::problem(format_args!(
@@ -90,7 +94,7 @@ impl<'a> Change<'a> {
         Ok(change)
     }
 
-    pub async fn apply(&self, api: &Api) -> Result<(), Problem> {
+    pub async fn apply(&self, api: &Api) -> Result<(), Error> {
         for claim in &self.too_small {
             api.patch(CLAIM, &claim.name, request(self.group)).await?;
             output::line(format_args!("{} grows to {}", claim.name, self.group.size));
@@ -109,7 +113,7 @@ impl<'a> Change<'a> {
 
     /// Replaces the StatefulSet by one with the new template of claims, which adopts the pods. Helm
     /// could create it too, but without the partition, and not at all if the upgrade fails.
-    async fn replace_template(&self, api: &Api) -> Result<(), Problem> {
+    async fn replace_template(&self, api: &Api) -> Result<(), Error> {
         let name = &self.group.name;
         let old = api.require(STATEFUL_SET, name).await?;
 
@@ -117,15 +121,19 @@ impl<'a> Change<'a> {
         let created = api
             .create(STATEFUL_SET, with_new_template(&old, self.group))
             .await;
-        if let Err(error) = &created
-            && let Err(further) = api.create(STATEFUL_SET, copy_of(&old)).await
-            && further.failure != Failure::Exists
-        {
-            return Err(format!(
-                "{}; {name} stays deleted: {}",
-                error.message, further.message
-            ));
-        }
+        let created = match created {
+            Ok(()) => Ok(()),
+            Err(cause) => match api.create(STATEFUL_SET, copy_of(&old)).await {
+                Err(further) if further.failure() != Some(Failure::Exists) => {
+                    return Err(Error::SetStaysDeleted {
+                        set: name.clone(),
+                        cause: Box::new(cause),
+                        further: Box::new(further),
+                    });
+                }
+                _ => Err(cause),
+            },
+        };
 
         // Helm may only change the fields that it owns.
         let owners = json!({ "metadata": { "managedFields": old["metadata"]["managedFields"] } });
@@ -136,17 +144,17 @@ impl<'a> Change<'a> {
 }
 
 /// Deletes a claim and its pod, unless the claim has got a volume in the meantime.
-async fn delete_if_unbound(api: &Api, claim: &Claim) -> Result<(), Problem> {
+async fn delete_if_unbound(api: &Api, claim: &Claim) -> Result<(), Error> {
     while let Some(now) = api.get(CLAIM, &claim.name).await? {
         if !now["spec"]["volumeName"].is_null() {
             return Ok(());
         }
         match api.delete_unchanged(CLAIM, &now).await {
             Ok(()) => break,
-            Err(error) if error.failure == Failure::Changed => {
+            Err(error) if error.failure() == Some(Failure::Changed) => {
                 api.runtime.sleep(POLL_INTERVAL).await
             }
-            Err(error) => return Err(error.message),
+            Err(error) => return Err(error),
         }
     }
     api.delete(POD, &claim.pod).await
@@ -179,8 +187,8 @@ fn request(group: &Group) -> Value {
 }
 
 /// The value of a quantity. Kubernetes rewrites `1.5Gi` as `1536Mi`, so texts cannot be compared.
-fn bytes(quantity: &str) -> Result<f64, Problem> {
-    let wrong = || format!("storage.size: `{quantity}` is not a size such as 10Gi");
+fn bytes(quantity: &str) -> Result<f64, Refusal> {
+    let wrong = || Refusal::InvalidSize(quantity.to_owned());
     let digits = quantity.trim_end_matches(char::is_alphabetic);
     let unit = &quantity[digits.len()..];
 
