@@ -136,7 +136,7 @@ def check_scripts_for_the_example_file(engine: Engine) -> None:
         container.start(ADVERTISED, ["sh", "-c", f"{formatting} && exec kafka-server-start.sh {file}"])
         container.wait_for_log(READY)
         stock_client.write(BROKER, "one")
-        assert container.execute("kafka-run-class.sh", "kafka.tools.GetOffsetShell", "--broker-list", BROKER) == "letters:0:1\n"
+        assert container.execute("bash", "kafka-run-class.sh", "kafka.tools.GetOffsetShell", "--broker-list", BROKER) == "letters:0:1\n"
         container.stop()
 
         container.start({}, ["sh", "-c", f"sed -i s/PLAINTEXT/SSL/ {file} && /etc/kafka/docker/run"])

@@ -51,7 +51,7 @@ def check_archive(archive: Path, scratch: Path) -> None:
     with serving(scratch, milena, "serve", "--all"):
         stock_client.write_and_read("localhost:9092", "from the archive")
         topics = scratch / "libexec/milena/kafka-topics.sh"
-        assert "letters" in run(topics, "--bootstrap-server", "localhost:9092", "--list")
+        assert "letters" in run("bash", topics, "--bootstrap-server", "localhost:9092", "--list")
         assert not list(scratch.glob("bin/kafka*"))
         for port, path in deployments.COMPANIONS.items():
             deployments.wait_for(f"http://127.0.0.1:{port}{path}")

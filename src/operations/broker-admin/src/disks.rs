@@ -7,7 +7,9 @@ use milena_types::{NodeId, TopicPartition};
 use milena_wire::messages::alter_replica_log_dirs_request::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
+use milena_wire::messages::alter_replica_log_dirs_response::AlterReplicaLogDirsResponse;
 use milena_wire::messages::describe_log_dirs_request::DescribeLogDirsRequest;
+use milena_wire::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use milena_wire::{Request, Str};
 
 use crate::error::Error;
@@ -56,14 +58,13 @@ pub fn check_target(target: &LogDir, bytes: u64) -> Result<(), Error> {
     }
 }
 
-/// Starts the moves of `partitions` to `path`. For a replica that is there, this cancels its move.
-pub async fn begin(
+/// Like [`begin`], with the broker's answer for each partition.
+pub async fn submit(
     client: &Client,
     broker: NodeId,
-    partitions: &BTreeSet<TopicPartition>,
+    partitions: &[&TopicPartition],
     path: &str,
-) -> Result<(), Error> {
-    let partitions = Vec::from_iter(partitions);
+) -> Result<AlterReplicaLogDirsResponse, Error> {
     let mut topics = Vec::new();
     for of_topic in partitions.chunk_by(|left, right| left.topic == right.topic) {
         topics.push(AlterReplicaLogDirTopic {
@@ -81,9 +82,20 @@ pub async fn begin(
         dirs: vec![directory],
         ..Default::default()
     };
+    ask(client, broker, &request).await
+}
+
+/// Starts the moves of `partitions` to `path`. For a replica that is there, this cancels its move.
+pub async fn begin(
+    client: &Client,
+    broker: NodeId,
+    partitions: &BTreeSet<TopicPartition>,
+    path: &str,
+) -> Result<(), Error> {
+    let response = submit(client, broker, &Vec::from_iter(partitions), path).await?;
 
     let mut refused = Vec::new();
-    for topic in &ask(client, broker, &request).await?.results {
+    for topic in &response.results {
         for result in &topic.partitions {
             if let Err(problem) = check(result.error_code, None) {
                 refused.push(format!(
@@ -145,18 +157,24 @@ pub async fn until_arrived(
     }
 }
 
-/// Whether `broker` copies any replica between its directories. Others may wait for that one.
-async fn is_copying(client: &Client, broker: NodeId) -> Result<bool, Error> {
+/// Like [`list`], with the copies that are on their way, and with their lag.
+pub async fn describe(
+    client: &Client,
+    broker: NodeId,
+) -> Result<Vec<DescribeLogDirsResult>, Error> {
     let request = DescribeLogDirsRequest {
         topics: None,
         ..Default::default()
     };
     let response = ask(client, broker, &request).await?;
+    check(response.error_code, None)?;
+    Ok(response.results)
+}
 
-    let topics = response
-        .results
-        .iter()
-        .flat_map(|directory| &directory.topics);
+/// Whether `broker` copies any replica between its directories. Others may wait for that one.
+async fn is_copying(client: &Client, broker: NodeId) -> Result<bool, Error> {
+    let directories = describe(client, broker).await?;
+    let topics = directories.iter().flat_map(|directory| &directory.topics);
     let mut replicas = topics.flat_map(|topic| &topic.partitions);
     Ok(replicas.any(|replica| replica.is_future_key))
 }

@@ -15,7 +15,7 @@ use crate::throttle::{self, Throttle};
 /// The interval for checking whether moves are complete.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The most moves or elections in one request. A controller refuses more than 10,000.
-const PARTITIONS_PER_REQUEST: usize = 1_000;
+pub const PARTITIONS_PER_REQUEST: usize = 1_000;
 
 /// The speed of moves, and whether to wait for them.
 #[derive(Clone, Copy)]

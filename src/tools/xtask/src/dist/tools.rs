@@ -2,7 +2,7 @@
 
 use super::tree::Tree;
 
-const TOOLS: [&str; 11] = [
+const TOOLS: [&str; 18] = [
     "kafka-acls",
     "kafka-broker-api-versions",
     "kafka-cluster",
@@ -10,21 +10,26 @@ const TOOLS: [&str; 11] = [
     "kafka-console-consumer",
     "kafka-console-producer",
     "kafka-consumer-groups",
+    "kafka-consumer-perf-test",
+    "kafka-delete-records",
+    "kafka-dump-log",
     "kafka-get-offsets",
+    "kafka-leader-election",
+    "kafka-log-dirs",
     "kafka-metadata-quorum",
+    "kafka-producer-perf-test",
+    "kafka-reassign-partitions",
     "kafka-storage",
     "kafka-topics",
 ];
 
+const SCRIPT: &[u8] = include_bytes!("../../../../../deploy/tool.sh");
+
 /// Adds the tools where they cannot hide those of an installed Kafka.
 pub fn add_off_the_path(files: &mut Tree) {
     for tool in TOOLS {
-        for suffix in ["", ".sh"] {
-            files.link(
-                &format!("usr/libexec/milena/{tool}{suffix}"),
-                "../../bin/milena",
-            );
-        }
+        files.link(&format!("usr/libexec/milena/{tool}"), "../../bin/milena");
+        files.program(&format!("usr/libexec/milena/{tool}.sh"), SCRIPT.to_vec());
     }
 }
 
@@ -40,7 +45,10 @@ pub fn add_to_image(files: &mut Tree) {
         if !files.contains(&format!("usr/bin/{tool}")) {
             files.link(&format!("usr/bin/{tool}"), "milena");
         }
-        files.link(&format!("usr/bin/{tool}.sh"), tool);
+
+        // This script needs no other program, since a container may set a `PATH` of its own.
+        let script = format!("#!/bin/bash\nexec /usr/bin/{tool} \"$@\"\n");
+        files.program(&format!("usr/bin/{tool}.sh"), script.into());
 
         for (directory, root) in [
             ("opt/kafka/bin", "../../.."),
@@ -49,7 +57,7 @@ pub fn add_to_image(files: &mut Tree) {
             for suffix in ["", ".sh"] {
                 files.link(
                     &format!("{directory}/{tool}{suffix}"),
-                    &format!("{root}/usr/bin/{tool}"),
+                    &format!("{root}/usr/bin/{tool}{suffix}"),
                 );
             }
         }

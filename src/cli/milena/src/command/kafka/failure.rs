@@ -3,9 +3,11 @@
 
 use std::fmt;
 
+use milena_batch::BatchError;
+use milena_broker_admin::Error as AdminError;
 use milena_client::{ClientError, ConsumerError, RpcError};
 use milena_types::ErrorCode;
-use milena_wire::Str;
+use milena_wire::{DecodeError, Str};
 
 pub type Outcome<T = ()> = Result<T, Failure>;
 
@@ -23,6 +25,14 @@ impl Failure {
         Failure {
             exit_code: 130,
             ..Failure::from("interrupted")
+        }
+    }
+
+    /// The end because the reader of standard output has gone, which is not reported.
+    pub fn no_reader() -> Failure {
+        Failure {
+            exit_code: 0,
+            ..Failure::from("standard output is closed")
         }
     }
 
@@ -47,8 +57,7 @@ pub fn check(code: i16, message: Option<&Str>) -> Outcome {
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(code) = self.code {
-            let name = exception(code);
-            write!(f, "org.apache.kafka.common.errors.{name}Exception: ")?;
+            write!(f, "{}: ", exception(code))?;
         }
         f.write_str(&self.message)
     }
@@ -94,9 +103,31 @@ impl From<ConsumerError> for Failure {
     }
 }
 
-/// The name of Java's exception, without that word.
-fn exception(code: ErrorCode) -> String {
-    match code {
+impl From<AdminError> for Failure {
+    fn from(error: AdminError) -> Failure {
+        match error {
+            AdminError::Client(error) => error.into(),
+            AdminError::Answer { code, .. } => check(code, None).expect_err("the code is not 0"),
+            other => other.to_string().into(),
+        }
+    }
+}
+
+impl From<BatchError> for Failure {
+    fn from(error: BatchError) -> Failure {
+        error.to_string().into()
+    }
+}
+
+impl From<DecodeError> for Failure {
+    fn from(error: DecodeError) -> Failure {
+        error.to_string().into()
+    }
+}
+
+/// The class of Java's exception.
+pub fn exception(code: ErrorCode) -> String {
+    let name = match code {
         ErrorCode::TopicAlreadyExists => "TopicExists".to_owned(),
         ErrorCode::NonEmptyGroup => "GroupNotEmpty".to_owned(),
         ErrorCode::InvalidConfig => "InvalidConfiguration".to_owned(),
@@ -110,7 +141,8 @@ fn exception(code: ErrorCode) -> String {
             let capitalised = |word: &str| word[..1].to_owned() + &word[1..].to_ascii_lowercase();
             name.split('_').map(capitalised).collect()
         }
-    }
+    };
+    format!("org.apache.kafka.common.errors.{name}Exception")
 }
 
 /// For the responses that have only a code.
@@ -122,6 +154,14 @@ fn usual_message(code: ErrorCode) -> &'static str {
         ErrorCode::GroupAuthorizationFailed => "Group authorization failed.",
         ErrorCode::TopicAuthorizationFailed => "Topic authorization failed.",
         ErrorCode::ClusterAuthorizationFailed => "Cluster authorization failed.",
+        ErrorCode::OffsetOutOfRange => {
+            "The requested offset is not within the range of offsets maintained by the server."
+        }
+        ErrorCode::PolicyViolation => "Request parameters do not satisfy the configured policy.",
+        ErrorCode::PreferredLeaderNotAvailable => "The preferred leader was not available.",
+        ErrorCode::EligibleLeadersNotAvailable => {
+            "Eligible topic partition leaders are not available."
+        }
         ErrorCode::GroupSubscribedToTopic => {
             "Deleting offsets of a topic is forbidden while the consumer group is actively \
              subscribed to it."

@@ -1,7 +1,8 @@
-//! What Kafka's tools inherit from Java: the form of lists and constants, and patterns. Pure.
+//! What Kafka's tools inherit from Java: the form of lists, constants and JSON, and patterns. Pure.
 
 use std::fmt::Display;
 
+use milena_text::json::Json;
 use milena_text::pattern::Pattern;
 
 use super::failure::Outcome;
@@ -14,13 +15,32 @@ pub fn or_null(text: Option<&str>) -> &str {
     text.unwrap_or("null")
 }
 
+pub fn plural(noun: &str, count: usize) -> String {
+    let ending = if count == 1 { "" } else { "s" };
+    format!("{noun}{ending}")
+}
+
+/// Keeps the order of the members, on which scripts that search JSON as text rely.
+pub fn object<const N: usize>(members: [(&'static str, Json<'static>); N]) -> Json<'static> {
+    Json::Object(Vec::from_iter(
+        members.into_iter().map(|(key, value)| (key.into(), value)),
+    ))
+}
+
+pub fn number(value: impl Display) -> Json<'static> {
+    Json::Number(value.to_string().into())
+}
+
+/// The entries between the commas of `list`, without empty ones.
+pub fn entries(list: &str) -> impl Iterator<Item = &str> {
+    list.split(',')
+        .map(str::trim)
+        .filter(|entry| !entry.is_empty())
+}
+
 /// A list of addresses without its empty entries. To Java, an empty host is this machine.
 pub fn addresses(list: &str) -> String {
-    let entries = list
-        .split(',')
-        .map(str::trim)
-        .filter(|entry| !entry.is_empty());
-    let complete = entries.map(|entry| match entry.strip_prefix(':') {
+    let complete = entries(list).map(|entry| match entry.strip_prefix(':') {
         Some(port) => format!("localhost:{port}"),
         None => entry.to_owned(),
     });

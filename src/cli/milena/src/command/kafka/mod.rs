@@ -10,13 +10,22 @@ mod cluster;
 mod configs;
 mod console;
 mod cub;
+mod delete_records;
+mod dump;
+mod election;
 mod failure;
 mod groups;
 mod java;
+mod json_file;
+mod log_dirs;
 mod offsets;
+mod perf;
+mod properties;
 mod quorum;
+mod reassign;
 mod session;
 mod storage;
+mod stored;
 mod table;
 mod topics;
 
@@ -27,7 +36,7 @@ use clap::{CommandFactory, FromArgMatches, Parser};
 use milena_host::{Host, HostOptions};
 use milena_terminal::{logging, output};
 
-use failure::Outcome;
+use failure::{Failure, Outcome};
 
 /// The image and the packages have a link for each; see `dist/tools.rs` in `xtask`.
 #[derive(Parser)]
@@ -41,8 +50,15 @@ enum Tool {
     KafkaConsoleConsumer(console::consumer::Consume),
     KafkaConsoleProducer(console::producer::Produce),
     KafkaConsumerGroups(groups::Groups),
+    KafkaConsumerPerfTest(perf::consumer::ConsumerTest),
+    KafkaDeleteRecords(delete_records::DeleteRecords),
+    KafkaDumpLog(dump::DumpLog),
     KafkaGetOffsets(offsets::GetOffsets),
+    KafkaLeaderElection(election::Election),
+    KafkaLogDirs(log_dirs::LogDirs),
     KafkaMetadataQuorum(quorum::MetadataQuorum),
+    KafkaProducerPerfTest(perf::producer::ProducerTest),
+    KafkaReassignPartitions(reassign::Reassign),
     #[command(subcommand)]
     KafkaStorage(storage::Storage),
     KafkaTopics(topics::Topics),
@@ -67,7 +83,7 @@ pub fn main(arguments: &[OsString]) -> Option<ExitCode> {
     logging::flush();
 
     Some(match outcome {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(()) | Err(Failure { exit_code: 0, .. }) => ExitCode::SUCCESS,
         Err(failure) => {
             output::progress(format_args!("{name}: {failure}"));
             ExitCode::from(failure.exit_code)
@@ -94,8 +110,15 @@ fn run(tool: Tool) -> Outcome {
             Tool::KafkaConsoleConsumer(options) => console::consumer::run(&host, options).await,
             Tool::KafkaConsoleProducer(options) => console::producer::run(&host, options).await,
             Tool::KafkaConsumerGroups(options) => groups::run(runtime, options).await,
+            Tool::KafkaConsumerPerfTest(options) => perf::consumer::run(runtime, options).await,
+            Tool::KafkaDeleteRecords(options) => delete_records::run(runtime, options).await,
+            Tool::KafkaDumpLog(options) => dump::run(&options),
             Tool::KafkaGetOffsets(options) => offsets::run(runtime, options).await,
+            Tool::KafkaLeaderElection(options) => election::run(runtime, options).await,
+            Tool::KafkaLogDirs(options) => log_dirs::run(runtime, options).await,
             Tool::KafkaMetadataQuorum(options) => quorum::run(runtime, options).await,
+            Tool::KafkaProducerPerfTest(options) => perf::producer::run(runtime, options).await,
+            Tool::KafkaReassignPartitions(options) => reassign::run(runtime, options).await,
             Tool::KafkaStorage(action) => storage::run(runtime, action).await,
             Tool::KafkaTopics(options) => topics::run(runtime, options).await,
             Tool::Cub(action) => cub::run(runtime, action).await,

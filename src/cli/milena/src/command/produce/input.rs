@@ -21,30 +21,41 @@ const READ_BYTES: usize = 64 << 10;
 /// Some lines or files, or why the next one cannot be read.
 pub type Items = Result<Vec<Vec<u8>>, Problem>;
 
+/// What ends a line.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum LineEnds {
+    /// LF, or CR and LF.
+    Lf,
+    /// A CR alone too, as in Java.
+    AlsoCr,
+}
+
 /// Reads `files`, or the lines of standard input if there are none. Each may have `bytes_max`.
 ///
 /// The thread is not the runtime's, so that the command can end while it waits for input.
-pub fn start(files: Vec<String>, bytes_max: usize) -> mpsc::Receiver<Items> {
+pub fn start(files: Vec<String>, ends: LineEnds, bytes_max: usize) -> mpsc::Receiver<Items> {
     let (sender, receiver) = mpsc::channel(2);
     std::thread::spawn(move || {
         let mut deliver = |items| sender.blocking_send(items).is_ok();
         if files.is_empty() {
-            if let Err(problem) = read_lines(&mut io::stdin(), bytes_max, &mut deliver) {
+            if let Err(problem) = read_lines(&mut io::stdin(), ends, bytes_max, &mut deliver) {
                 deliver(Err(problem));
             }
             return;
         }
 
         for path in &files {
-            let content = File::open(path)
-                .map_err(|error| error.to_string())
-                .and_then(|mut file| read_all(&mut file, bytes_max));
-            if !deliver(content.map(|content| vec![content])) {
+            if !deliver(read_file(path, bytes_max).map(|content| vec![content])) {
                 return;
             }
         }
     });
     receiver
+}
+
+pub fn read_file(path: &str, bytes_max: usize) -> Result<Vec<u8>, Problem> {
+    let mut file = File::open(path).map_err(|error| error.to_string())?;
+    read_all(&mut file, bytes_max)
 }
 
 fn read_all(input: &mut dyn Read, bytes_max: usize) -> Result<Vec<u8>, Problem> {
@@ -67,27 +78,42 @@ fn too_long(bytes_max: usize) -> Problem {
 /// Delivers lines as soon as they are complete, until `deliver` returns false.
 fn read_lines(
     input: &mut dyn Read,
+    ends: LineEnds,
     bytes_max: usize,
     deliver: &mut dyn FnMut(Items) -> bool,
 ) -> Result<(), Problem> {
     let mut chunk = vec![0; READ_BYTES];
     let mut partial = Vec::new();
     let mut is_first_line = true;
+    let mut follows_cr = false;
     loop {
         let length = match input.read(&mut chunk) {
             Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
             read => read.map_err(|error| format!("standard input: {error}"))?,
         };
         let has_ended = length == 0;
+        let new_start = partial.len();
         partial.extend_from_slice(&chunk[..length]);
 
         if is_first_line && matches!(partial[..], [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
             let all = read_all(&mut partial.as_slice().chain(input), UTF16_BYTES_MAX)?;
             let text = milena_text::encoding::decode(&all).map_err(|error| error.to_string())?;
-            return read_lines(&mut text.as_bytes(), bytes_max, deliver);
+            return read_lines(&mut text.as_bytes(), ends, bytes_max, deliver);
         }
 
-        if has_ended || chunk[..length].contains(&b'\n') {
+        if ends == LineEnds::AlsoCr {
+            // A line is delivered at its CR, and the LF may come with the next read.
+            for byte in partial.split_off(new_start) {
+                match byte {
+                    b'\n' if follows_cr => {}
+                    b'\r' => partial.push(b'\n'),
+                    _ => partial.push(byte),
+                }
+                follows_cr = byte == b'\r';
+            }
+        }
+
+        if has_ended || partial[new_start..].contains(&b'\n') {
             if is_first_line && partial.starts_with(BYTE_ORDER_MARK) {
                 partial.drain(..BYTE_ORDER_MARK.len());
             }
@@ -130,32 +156,40 @@ mod tests {
     use super::*;
 
     /// Reads `input` in two parts.
-    fn lines(input: &[u8], split: usize) -> Result<Vec<Vec<u8>>, Problem> {
+    fn lines(input: &[u8], split: usize, ends: LineEnds) -> Result<Vec<Vec<u8>>, Problem> {
         let mut lines = Vec::new();
         let mut deliver = |items: Items| {
             lines.extend(items.unwrap());
             true
         };
-        read_lines(&mut input[..split].chain(&input[split..]), 16, &mut deliver)?;
+        read_lines(
+            &mut input[..split].chain(&input[split..]),
+            ends,
+            16,
+            &mut deliver,
+        )?;
         Ok(lines)
     }
 
     #[test]
     fn every_way_to_save_and_read_a_text_gives_the_same_lines() {
-        let text = "\u{feff}one\n\ntwö\r\nthree";
+        let text = "\u{feff}one\n\ntwö\r\na\rb";
         let little = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
         let big = Vec::from_iter(text.encode_utf16().flat_map(u16::to_be_bytes));
 
         for saved in [text.as_bytes(), &little, &big] {
             for split in 0..saved.len() {
-                let expected = ["one", "", "twö", "three"].map(str::as_bytes);
-                assert_eq!(lines(saved, split).unwrap(), expected);
+                let expected = ["one", "", "twö", "a", "b"].map(str::as_bytes);
+                assert_eq!(lines(saved, split, LineEnds::AlsoCr).unwrap(), expected);
+
+                let expected = ["one", "", "twö", "a\rb"].map(str::as_bytes);
+                assert_eq!(lines(saved, split, LineEnds::Lf).unwrap(), expected);
             }
         }
     }
 
     #[test]
     fn a_line_without_an_end_is_not_kept_forever() {
-        assert_eq!(lines(&[b'a'; 17], 1), Err(too_long(16)));
+        assert_eq!(lines(&[b'a'; 17], 1, LineEnds::Lf), Err(too_long(16)));
     }
 }

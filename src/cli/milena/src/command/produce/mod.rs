@@ -58,7 +58,7 @@ pub async fn run(runtime: &Runtime, produce: Produce) -> Result<(), Problem> {
         output::problem("type one record on each line; Ctrl-D ends");
     }
     let line_bytes_max = LINE_FACTOR * produce.max_bytes as usize;
-    let mut input = input::start(produce.files.clone(), line_bytes_max);
+    let mut input = input::start(produce.files.clone(), input::LineEnds::Lf, line_bytes_max);
 
     let mut number = 0;
     let mut without_key = 0u64;

@@ -11,15 +11,11 @@ use milena_terminal::output;
 use milena_text::pattern::Pattern;
 use milena_types::{ErrorCode, Offset, PartitionIndex, TopicName, TopicPartition};
 
+use super::coordinators::CoordinatorFormatter;
 use super::formatter::Formatter;
-use super::properties::{self, FormatProperties, set_default};
 use crate::command::contact;
 use crate::command::kafka::failure::{Failure, Outcome};
-
-const DEFAULT_FORMATTER: [&str; 2] = [
-    "org.apache.kafka.tools.consumer.DefaultMessageFormatter",
-    "kafka.tools.DefaultMessageFormatter",
-];
+use crate::command::kafka::properties::{self, FormatProperties, set_default};
 
 /// Prints the records of topics.
 #[derive(Args)]
@@ -61,8 +57,8 @@ pub struct Consume {
     /// A property of the consumer
     #[arg(long, visible_alias = "consumer-property", value_name = "KEY=VALUE")]
     command_property: Vec<String>,
-    /// Only Kafka's default
-    #[arg(long, value_name = "CLASS", value_parser = DEFAULT_FORMATTER)]
+    /// One of Kafka's classes, such as org.apache.kafka.tools.consumer.OffsetsMessageFormatter
+    #[arg(long, value_name = "CLASS")]
     formatter: Option<String>,
     /// print.timestamp, print.partition, print.offset, print.headers, print.key, print.value,
     /// key.separator, headers.separator, line.separator or null.literal
@@ -85,8 +81,11 @@ pub struct Consume {
 impl Consume {
     fn properties(&self, runtime: &Runtime) -> Outcome<ConsumerProperties> {
         let typed = &self.command_property;
-        let mut values =
-            properties::of_client(&self.bootstrap_server, self.command_config.as_ref(), typed)?;
+        let mut values = properties::of_client(
+            Some(&self.bootstrap_server),
+            self.command_config.as_ref(),
+            typed,
+        )?;
         for (flag, key, value) in [
             ("--group", "group.id", self.group.as_deref()),
             (
@@ -121,7 +120,26 @@ impl Consume {
         properties::parse(values, typed, |values| ConsumerProperties::parse(values))
     }
 
-    fn formatter(&self) -> Outcome<Formatter> {
+    fn format(&self) -> Outcome<Format> {
+        let Some(class) = &self.formatter else {
+            return self.default_format();
+        };
+
+        // The classes have moved between Kafka's packages, and some were inner classes.
+        let is_of_kafka = class
+            .trim_start_matches("org.apache.")
+            .starts_with("kafka.");
+        match class.rsplit(['.', '$']).next().filter(|_| is_of_kafka) {
+            Some("DefaultMessageFormatter") => self.default_format(),
+            Some("NoOpMessageFormatter") => Ok(Format::Nothing),
+            name => match name.and_then(CoordinatorFormatter::named) {
+                Some(formatter) => Ok(Format::Coordinator(formatter)),
+                None => Err(format!("--formatter {class} is not supported").into()),
+            },
+        }
+    }
+
+    fn default_format(&self) -> Outcome<Format> {
         let mut format =
             FormatProperties::read(self.formatter_config.as_deref(), &self.formatter_property)?;
         for (key, flag) in [
@@ -132,18 +150,12 @@ impl Consume {
                 set_default(&mut format.0, key, class);
             }
         }
-        Formatter::new(format)
+        Formatter::new(format).map(Format::Default)
     }
 
     fn subscribe(&self, consumer: &Consumer) -> Outcome {
         if let Some(source) = &self.include {
-            let pattern = Pattern::new(source).map_err(|error| format!("--include: {error}"))?;
-            return Ok(consumer.subscribe_matching(move |topic| {
-                pattern.matches(topic.as_str()).unwrap_or_else(|error| {
-                    output::progress(format_args!("WARN: {topic} is left out: {error}"));
-                    false
-                })
-            })?);
+            return subscribe_matching(consumer, source);
         }
 
         let topic = self.topic.as_deref().expect("the parser demands a source");
@@ -179,9 +191,19 @@ impl Consume {
     }
 }
 
+pub fn subscribe_matching(consumer: &Consumer, source: &str) -> Outcome {
+    let pattern = Pattern::new(source).map_err(|error| format!("--include: {error}"))?;
+    Ok(consumer.subscribe_matching(move |topic| {
+        pattern.matches(topic.as_str()).unwrap_or_else(|error| {
+            output::progress(format_args!("WARN: {topic} is left out: {error}"));
+            false
+        })
+    })?)
+}
+
 pub async fn run(host: &Host, options: Consume) -> Outcome {
     let runtime = host.runtime();
-    let formatter = options.formatter()?;
+    let format = options.format()?;
     let properties = options.properties(&runtime)?;
     let client = properties
         .client
@@ -194,7 +216,7 @@ pub async fn run(host: &Host, options: Consume) -> Outcome {
     let mut printer = Printer {
         client,
         consumer,
-        formatter,
+        format,
         timestamp_types: BTreeMap::new(),
         unprinted: None,
         count: 0,
@@ -217,10 +239,16 @@ pub async fn run(host: &Host, options: Consume) -> Outcome {
     printed.and(closed.map_err(Failure::from))
 }
 
+enum Format {
+    Default(Formatter),
+    Coordinator(CoordinatorFormatter),
+    Nothing,
+}
+
 struct Printer {
     client: Client,
     consumer: Consumer,
-    formatter: Formatter,
+    format: Format,
     timestamp_types: BTreeMap<TopicName, String>,
     /// The record that was taken from the consumer, until it is printed or skipped.
     unprinted: Option<(TopicPartition, Offset)>,
@@ -274,7 +302,10 @@ impl Printer {
 
     async fn line(&mut self, record: &ConsumerRecord) -> Outcome<Vec<u8>> {
         let topic = &record.topic;
-        if self.formatter.prints_timestamps() && !self.timestamp_types.contains_key(topic) {
+        if let Format::Default(formatter) = &self.format
+            && formatter.prints_timestamps()
+            && !self.timestamp_types.contains_key(topic)
+        {
             let kind = self.timestamp_type(topic).await;
             self.timestamp_types.insert(
                 topic.clone(),
@@ -283,7 +314,12 @@ impl Printer {
         }
 
         let kind = self.timestamp_types.get(topic).map_or("", String::as_str);
-        self.formatter.line(record, kind).map_err(|failure| {
+        let line = match &self.format {
+            Format::Default(formatter) => formatter.line(record, kind),
+            Format::Coordinator(formatter) => formatter.line(record),
+            Format::Nothing => Ok(Vec::new()),
+        };
+        line.map_err(|failure| {
             let partition = record.topic_partition();
             format!("offset {} of {partition}: {failure}", record.offset).into()
         })

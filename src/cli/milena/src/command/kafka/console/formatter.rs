@@ -3,8 +3,8 @@
 use milena_client::{ConsumerRecord, Header};
 use milena_text::float::Float;
 
-use super::properties::FormatProperties;
 use crate::command::kafka::failure::Outcome;
+use crate::command::kafka::properties::FormatProperties;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Field {

@@ -1,7 +1,7 @@
 //! `kafka-console-producer` and `kafka-console-consumer`.
 
 pub mod consumer;
+mod coordinators;
 mod formatter;
 pub mod producer;
-mod properties;
 mod reader;

@@ -9,9 +9,10 @@ use milena_host::Host;
 use milena_runtime::select;
 use milena_terminal::output;
 
-use super::properties::{self, FormatProperties};
 use super::reader::Reader;
 use crate::command::kafka::failure::{Failure, Outcome};
+use crate::command::kafka::properties::{self, FormatProperties};
+use crate::command::produce::input::LineEnds;
 use crate::command::produce::{LINE_FACTOR, UNACKNOWLEDGED_MAX, input};
 
 /// Sends each line of standard input as a record.
@@ -69,13 +70,19 @@ pub struct Produce {
     /// buffer.memory
     #[arg(long, value_name = "BYTES")]
     max_memory_bytes: Option<String>,
+    /// send.buffer.bytes, which has no effect
+    #[arg(long, value_name = "BYTES")]
+    socket_buffer_size: Option<String>,
 }
 
 impl Produce {
     fn properties(&self) -> Outcome<ProducerProperties> {
         let typed = &self.command_property;
-        let mut values =
-            properties::of_client(&self.bootstrap_server, self.command_config.as_ref(), typed)?;
+        let mut values = properties::of_client(
+            Some(&self.bootstrap_server),
+            self.command_config.as_ref(),
+            typed,
+        )?;
         properties::set_default(&mut values, "client.id", "console-producer");
 
         for (key, flag) in [
@@ -89,6 +96,7 @@ impl Produce {
             ("metadata.max.age.ms", &self.metadata_expiry_ms),
             ("max.block.ms", &self.max_block_ms),
             ("buffer.memory", &self.max_memory_bytes),
+            ("send.buffer.bytes", &self.socket_buffer_size),
         ] {
             if let Some(value) = flag {
                 values.insert(key.to_owned(), value.clone());
@@ -137,7 +145,7 @@ struct Sender {
 
 impl Sender {
     async fn send_input(&mut self, reader: &Reader, line_bytes_max: usize) -> Outcome {
-        let mut input = input::start(Vec::new(), line_bytes_max);
+        let mut input = input::start(Vec::new(), LineEnds::AlsoCr, line_bytes_max);
         let mut number = 0;
         prompt();
         loop {

@@ -5,8 +5,8 @@ use milena_client::{Header, ProducerRecord};
 use milena_text::pattern::Pattern;
 use milena_types::TopicName;
 
-use super::properties::FormatProperties;
 use crate::command::kafka::failure::Outcome;
+use crate::command::kafka::properties::FormatProperties;
 
 pub struct Reader {
     topic: TopicName,

@@ -2,15 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use milena_client::PropertyError;
+use milena_client::{PropertyError, SecuritySettings};
 use milena_terminal::input::client_file::ClientFile;
 use milena_terminal::input::sources;
 use milena_terminal::output;
 
-use crate::command::kafka::failure::Outcome;
-use crate::command::kafka::java::addresses;
+use super::failure::Outcome;
+use super::java::addresses;
 
 pub type Values = BTreeMap<String, String>;
+
+/// With the keys of TLS and SASL, these ask for protection. An interceptor may encrypt records.
+const PROTECTING: [&str; 2] = ["transactional.id", "interceptor.classes"];
+/// Its value may name any class of Java.
+const ASSIGNORS: &str = "partition.assignment.strategy";
 
 fn pairs(typed: &[String]) -> impl Iterator<Item = (String, String)> {
     typed.iter().map(|text| {
@@ -20,7 +25,11 @@ fn pairs(typed: &[String]) -> impl Iterator<Item = (String, String)> {
 }
 
 /// The client's properties: those of `file`, and above them those that were `typed`.
-pub fn of_client(servers: &str, file: Option<&String>, typed: &[String]) -> Outcome<Values> {
+pub fn of_client(
+    servers: Option<&str>,
+    file: Option<&String>,
+    typed: &[String],
+) -> Outcome<Values> {
     let mut file = file
         .cloned()
         .map(ClientFile::read)
@@ -29,6 +38,10 @@ pub fn of_client(servers: &str, file: Option<&String>, typed: &[String]) -> Outc
     file.add(pairs(typed))?;
 
     let mut values = file.values;
+    let property = values.remove("bootstrap.servers");
+    let servers = servers
+        .or(property.as_deref())
+        .ok_or("--bootstrap-server must be specified")?;
     values.insert("bootstrap.servers".to_owned(), addresses(servers));
     set_default(&mut values, "allow.auto.create.topics", "true");
     // Kafka's tools replace them too.
@@ -42,25 +55,28 @@ pub fn set_default(values: &mut Values, key: &str, value: &str) {
         .or_insert_with(|| value.to_owned());
 }
 
-/// Refuses an unknown key that was `typed`. One in a file only gets a warning, since producers,
-/// consumers and other programs share such files.
+/// A property that cannot take effect gets a warning. It is refused if it asks for protection and
+/// was `typed`: a file is shared with other programs, for which it may be meant.
 pub fn parse<T>(
     mut values: Values,
     typed: &[String],
     parse: impl Fn(&Values) -> Result<T, PropertyError>,
 ) -> Outcome<T> {
     loop {
-        match parse(&values) {
-            Err(PropertyError::UnknownKey { key, .. })
-                if pairs(typed).all(|(own, _)| own != key) =>
-            {
-                values
-                    .remove(&key)
-                    .expect("the parser names one of the keys");
-                output::progress(format_args!("WARN: the property `{key}` is ignored"));
-            }
+        let key = match parse(&values) {
+            Err(PropertyError::UnknownKey { key, .. }) => key,
+            Err(PropertyError::InvalidValue { key, .. }) if key == ASSIGNORS => key,
             result => return Ok(result.map_err(|error| error.to_string())?),
+        };
+        let value = values
+            .remove(&key)
+            .expect("the parser names one of the keys");
+
+        let protects = SecuritySettings::is_key(&key) || PROTECTING.contains(&key.as_str());
+        if protects && !value.is_empty() && pairs(typed).any(|(own, _)| own == key) {
+            return Err(format!("`{key}` asks for protection that this tool cannot give").into());
         }
+        output::progress(format_args!("WARN: the property `{key}` is ignored"));
     }
 }
 
