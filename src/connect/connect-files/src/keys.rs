@@ -102,7 +102,19 @@ pub const DIRECTORY_SINK: &[Key] = &[
         String,
         "The directory to write to. It is created.",
     ),
-    FORMAT,
+    FORMAT.one_of(&["lines", "csv", "jsonl", "parquet"]),
+    Key::optional(
+        "flatten.changes",
+        Boolean,
+        "Whether a change event is written as its row. By default only in Parquet.",
+    ),
+    Key::optional(
+        "parquet.delay.ms",
+        Long,
+        "How long a row waits for others that share its Parquet file.",
+    )
+    .or("10000")
+    .at_least(1),
     Key::optional(
         "roll.bytes",
         Long,
@@ -142,6 +154,7 @@ pub enum Format {
     Lines,
     Csv,
     JsonLines,
+    Parquet,
 }
 
 pub fn format(config: &Config) -> Format {
@@ -149,6 +162,7 @@ pub fn format(config: &Config) -> Format {
     match name.to_ascii_lowercase().as_str() {
         "csv" => Format::Csv,
         "jsonl" => Format::JsonLines,
+        "parquet" => Format::Parquet,
         _ => Format::Lines,
     }
 }

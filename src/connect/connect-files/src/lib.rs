@@ -1,5 +1,6 @@
 //! Connectors that read and write files: Kafka's two for single files, and two for directories with
-//! lines, CSV or JSON lines. All access goes through the runtime's storage.
+//! lines, CSV or JSON lines; the sink also writes Parquet.
+//! All access goes through the runtime's storage.
 
 mod keys;
 mod sink;

@@ -7,9 +7,12 @@ use std::time::Duration;
 use milena_connect_api::{BoxFuture, Context, Result, Sink, SinkRecord};
 use milena_runtime::{Disk, io};
 
+use super::changes::Changes;
 use super::output::Output;
+use super::parquet::ParquetSink;
+use super::readable::Readable;
 use super::render::{Rendered, Renderer};
-use crate::keys::Format;
+use crate::keys::{self, Format};
 use crate::task_error;
 
 /// With more series than this, a task flushes and forgets them all; each then starts a new file.
@@ -29,6 +32,9 @@ struct Series {
 struct DirectorySink {
     context: Context,
     disk: Arc<dyn Disk>,
+    extension: &'static str,
+    changes: Changes,
+    readable: Readable,
     renderer: Renderer,
     roll_bytes: u64,
     roll_time: Duration,
@@ -38,8 +44,20 @@ struct DirectorySink {
 pub async fn open(context: Context) -> Result<Box<dyn Sink>> {
     let directory = context.config.get("directory").unwrap_or("");
     let disk = context.runtime.storage.attach(directory, true).await;
+    let disk = disk.map_err(task_error)?;
+
+    let format = keys::format(&context.config);
+    let extension = match format {
+        Format::Lines => "txt",
+        Format::Csv => "csv",
+        Format::JsonLines => "jsonl",
+        Format::Parquet => return Ok(Box::new(ParquetSink::new(context, disk)?)),
+    };
     Ok(Box::new(DirectorySink {
-        disk: disk.map_err(task_error)?,
+        disk,
+        extension,
+        changes: Changes::new(&context.config),
+        readable: Readable::new(format),
         renderer: Renderer::new(&context.config)?,
         roll_bytes: context.config.parse("roll.bytes")?,
         roll_time: Duration::from_millis(context.config.parse("roll.ms")?),
@@ -52,11 +70,6 @@ impl DirectorySink {
     async fn write(&mut self, values: Vec<(&SinkRecord, Rendered<'_>)>) -> io::Result<()> {
         let now = self.context.runtime.clock.now();
         let mut touched = BTreeSet::new();
-        let extension = match self.renderer.format {
-            Format::Lines => "txt",
-            Format::Csv => "csv",
-            Format::JsonLines => "jsonl",
-        };
 
         for (SinkRecord { record, origin }, value) in values {
             let series = Series {
@@ -77,7 +90,7 @@ impl DirectorySink {
                 .is_none_or(|created| created.after(self.roll_time) <= now);
             let is_full = output.length() >= self.roll_bytes;
             if wider.is_some() || is_old_or_foreign || is_full {
-                output.roll(extension, now).await?;
+                output.roll(self.extension, now).await?;
                 if let Some(wider) = wider {
                     output.columns = wider;
                 }
@@ -106,10 +119,15 @@ impl DirectorySink {
 impl Sink for DirectorySink {
     fn put<'a>(&'a mut self, records: &'a [SinkRecord]) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
+            let mut converted = Vec::with_capacity(records.len());
+            for record in records {
+                converted.push(self.readable.convert(self.changes.value(record)?)?);
+            }
+
             // All values are rendered first, since a refused one must leave the others unwritten.
             let mut values = Vec::with_capacity(records.len());
-            for record in records {
-                if let Some(value) = self.renderer.render(&record.record.value)? {
+            for (record, data) in records.iter().zip(&converted) {
+                if let Some(value) = self.renderer.render(data)? {
                     values.push((record, value));
                 }
             }

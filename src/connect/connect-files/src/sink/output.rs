@@ -256,7 +256,7 @@ impl Output {
 
 /// A transform can make any text a topic. In a file name it is neither a path nor hidden nor an
 /// option.
-fn escaped(topic: &str) -> String {
+pub fn escaped(topic: &str) -> String {
     let mut name = String::new();
     for (index, byte) in topic.bytes().enumerate().take(TOPIC_BYTES_MAX + 1) {
         let is_safe = match byte {

@@ -18,7 +18,7 @@ pub enum Rendered<'a> {
 }
 
 pub struct Renderer {
-    pub format: Format,
+    format: Format,
     separator: char,
     fixed_columns: Vec<String>,
     escapes_formulas: bool,

@@ -5,11 +5,12 @@ mod output;
 mod template;
 
 use milena_connect_api::{Config, Problem};
+use milena_connect_parquet as parquet;
 
 use self::keys::{COMPRESSION, TYPE};
 pub use self::output::Output;
 pub use self::template::Template;
-use crate::format::{Compression, Format, Lines, avro, parquet};
+use crate::format::{Compression, Format, Lines, avro};
 use crate::keys::{invalid, text};
 
 /// The format, and the compression around it. For the text formats, [`Output`] makes the lines.

@@ -5,12 +5,12 @@
 
 pub mod avro;
 mod compression;
-pub mod parquet;
 
 use std::sync::Arc;
 
 use milena_connect_api::{Config, Data, Error, Problem, Result, Schema, Value};
 use milena_connect_convert::{PlainAvro, PlainJson, SchemaCache, schema_weight, value_weight};
+use milena_connect_parquet as parquet;
 
 pub use self::compression::Compression;
 use crate::keys::{invalid, is, text};
@@ -83,7 +83,7 @@ impl Format {
             }
             Some("avro.AvroFormat") => Ok((Format::Avro(avro::Codec::read(config)), ".avro")),
             Some("parquet.ParquetFormat") => {
-                let codec = parquet::Codec::read(config);
+                let codec = parquet::Codec::named(text(config, "parquet.codec"));
                 Ok((Format::Parquet(codec), codec.extension()))
             }
             _ => {
@@ -148,7 +148,9 @@ impl Shape {
             Format::Json(_) => Layout::Json,
             Format::Bytes(_) => Layout::Bytes,
             Format::Avro(_) => Layout::Avro(PlainAvro::new(plain, config)?),
-            Format::Parquet(_) => Layout::Parquet(parquet::Table::new(schema)?),
+            Format::Parquet(_) => {
+                Layout::Parquet(parquet::Table::new(schema, parquet::Times::OfConnect)?)
+            }
         };
 
         Ok(Arc::new(Shape {

@@ -1,11 +1,11 @@
-//! Parquet files. The crate `parquet` encodes columns; this module makes them from values.
+//! Parquet files. The crate `parquet` encodes columns; this one makes them from values.
 
 mod columns;
 mod shred;
 
 use std::sync::Arc;
 
-use milena_connect_api::{Config, Error, Result, Schema, Type, Value};
+use milena_connect_api::{Error, Result, Schema, Type, Value};
 use parquet::basic::{Compression, GzipLevel};
 use parquet::column::writer::ColumnWriter;
 use parquet::data_type::ByteArray;
@@ -14,8 +14,8 @@ use parquet::file::properties::WriterProperties;
 use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::types::TypePtr;
 
+pub use self::columns::{Times, decimal};
 use self::shred::Place;
-use crate::keys::text;
 
 /// A row group ends with the row that reaches this number of cells.
 const GROUP_CELLS: usize = 1 << 20;
@@ -25,8 +25,11 @@ const ROW_CELLS_MAX: usize = 1 << 22;
 /// The value of `parquet.codec`.
 #[derive(Clone, Copy)]
 pub enum Codec {
+    /// No compression.
     None,
+    /// Fast.
     Snappy,
+    /// Small.
     Gzip,
 }
 
@@ -50,14 +53,16 @@ struct Column {
 }
 
 impl Codec {
-    pub fn read(config: &Config) -> Codec {
-        match text(config, "parquet.codec").to_ascii_lowercase().as_str() {
+    /// By its name in any case.
+    pub fn named(name: &str) -> Codec {
+        match name.to_ascii_lowercase().as_str() {
             "snappy" => Codec::Snappy,
             "gzip" => Codec::Gzip,
             _ => Codec::None,
         }
     }
 
+    /// How the names of Confluent's objects end.
     pub fn extension(self) -> &'static str {
         match self {
             Codec::None => ".parquet",
@@ -77,16 +82,21 @@ impl Codec {
 
 impl Table {
     /// Fails with `Error::Data` if Parquet cannot express `schema`.
-    pub fn new(schema: Option<&Arc<Schema>>) -> Result<Table> {
+    pub fn new(schema: Option<&Arc<Schema>>, times: Times) -> Result<Table> {
         let Some(schema) = schema.filter(|schema| matches!(schema.kind, Type::Struct(_))) else {
             let message = "Parquet needs a struct with a schema; use a converter that gives one";
             return Err(Error::Data(message.to_owned()));
         };
 
-        let message = columns::message(schema)
+        let message = columns::message(schema, times)
             .map_err(|error| Error::Data(format!("the schema cannot be written: {error}")))?;
         let schema = schema.clone();
         Ok(Table { schema, message })
+    }
+
+    /// The schema of its rows.
+    pub fn schema(&self) -> &Schema {
+        &self.schema
     }
 
     /// Fails with `Error::Data` if `value` cannot be a row.
