@@ -18,6 +18,14 @@ const TRANSACTIONS = {
   undecided: { tone: "warn", meaning: "It is in or behind an open transaction. Consumers with read_committed wait for its end." },
 };
 
+/** The label and the tone for each `op` of a change event. */
+const CHANGES = new Map([
+  ["r", ["snapshot"]],
+  ["c", ["insert", "info"]],
+  ["u", ["update", "warn"]],
+  ["d", ["delete", "bad"]],
+]);
+
 /** Marks a record that is not committed. */
 export function transactionBadge({ transaction }) {
   return transaction && [badge(transaction, TRANSACTIONS[transaction].tone), " "];
@@ -29,8 +37,12 @@ export function preview(data, searched) {
     return el("i", { class: "faint" }, "null");
   }
 
-  const text = data.text_with_dates ?? data.text;
-  const tag = data.format === "hex" && [badge("hex"), " "];
+  // The innermost part that has the match: Connect puts a row into an event, and that beside a schema.
+  const change = CHANGES.get(data.change?.op);
+  const parts = [change && data.change.row, data.payload, data.text_with_dates, data.text].filter((part) => part !== undefined);
+  const text = parts.find((part) => part.includes(searched)) ?? parts[0];
+  const label = data.format === "hex" ? ["hex"] : change;
+  const tag = label !== undefined && [badge(...label), " "];
   const match = searched === "" ? -1 : text.indexOf(searched);
   if (match < 0) {
     const start = text.slice(0, PREVIEW_CHARACTERS);
@@ -90,7 +102,7 @@ function dataSection(title, data, download) {
     return [el("h3", {}, title), el("p", {}, faint("null"))];
   }
 
-  const text = data.text_with_dates ?? data.text;
+  const text = data.payload ?? data.text_with_dates ?? data.text;
   const json = indented(text);
   return [
     el(
@@ -99,6 +111,7 @@ function dataSection(title, data, download) {
       title,
       faint(bytes(data.bytes)),
       data.format === "hex" && badge("hex"),
+      data.payload !== undefined && badge("Shown without its schema", "info"),
       data.decoder && badge(data.decoder),
       data.schema_id !== null && badge(`Schema ${data.schema_id}`, "info"),
       el("a", { href: download, download: true }, "Download"),

@@ -10,7 +10,8 @@ use milena_sql_core::ast::{Expr, Name};
 use milena_sql_core::{
     BoundExpr, Column, Context, Env, Scope, SqlError, SqlType, Value, parse_expression,
 };
-use milena_sql_formats::filtering::{Content, field_types, plain_value};
+use milena_sql_formats::filtering::plain_value;
+use milena_sql_formats::{Content, Typing};
 use milena_types::{PartitionIndex, Timestamp};
 
 use crate::data::{Data, Decoded, Shown};
@@ -29,12 +30,14 @@ const WORK_PER_BYTE: usize = 32;
 pub struct Condition {
     parsed: ParsedCondition,
     untyped: Binding,
-    /// By the id of a schema, and the name of a Protobuf message.
+    /// By the id or the text of a schema, and the name of a Protobuf message.
     typed: BTreeMap<(Option<String>, Option<String>), Option<Binding>>,
     /// For each field, whether a record has had it.
     was_seen: Vec<bool>,
     tested: u64,
     failed: u64,
+    /// How many of the failed records match all the same, as with `<>` between a word and a number.
+    matched_anyway: u64,
     first_failure: Option<String>,
 }
 
@@ -85,6 +88,7 @@ impl Condition {
             parsed,
             tested: 0,
             failed: 0,
+            matched_anyway: 0,
             first_failure: None,
         })
     }
@@ -103,23 +107,29 @@ impl Condition {
         let (expression, row) = self.row(partition, decoded);
         let bytes: usize = row.iter().map(Value::size).sum();
         let work_max = WORK_PER_RECORD + WORK_PER_BYTE * bytes;
-        let error = match expression.test_within(&row, &env, work_max) {
-            Ok(holds) => return holds,
-            Err(error) => error,
+        let outcome = expression.test_within(&row, &env, work_max);
+        let holds = matches!(outcome, Ok(true));
+        let Some(error) = outcome.err().or_else(|| env.take_warning()) else {
+            return holds;
         };
 
         self.failed += 1;
+        self.matched_anyway += u64::from(holds);
         let offset = decoded.record.offset;
         self.first_failure
             .get_or_insert_with(|| format!("offset {offset} of partition {partition}: {error}"));
-        false
+        holds
     }
 
     /// A sentence about the records for which the condition has failed.
     pub fn failures(&self) -> Option<String> {
         let first = self.first_failure.as_ref()?;
+        let fate = match self.matched_anyway {
+            0 => "which are left out".to_owned(),
+            count => format!("of which {count} match all the same"),
+        };
         Some(format!(
-            "The filter fails for {} of {} records, which are left out; first at {first}",
+            "The filter fails for {} of {} records, {fate}; first at {first}",
             self.failed, self.tested
         ))
     }
@@ -140,28 +150,28 @@ impl Condition {
         if let Some(value) = &decoded.value
             && !names.is_empty()
         {
+            let content = value.content();
+            let key = match &value.encoded {
+                Some(encoded) => {
+                    let id = value
+                        .with_schema()
+                        .map(|shown| shown.schema.to_json().to_string());
+                    Some((id, encoded.message()))
+                }
+                None => content
+                    .own_schema()
+                    .map(|text| (Some(String::from_utf8_lossy(text).into_owned()), None)),
+            };
+
             let mut typed = None;
-            if let Some(encoded) = &value.encoded {
+            if let Some(key) = key {
                 if self.typed.len() > SCHEMAS_MAX {
                     self.typed.clear();
                 }
-
-                let id = value
-                    .with_schema()
-                    .map(|shown| shown.schema.to_json().to_string());
-                let message = encoded.message();
-                let bind = || {
-                    let types = field_types(&encoded.schema, message.as_deref(), names)?;
-                    self.parsed.bind(types).ok()
-                };
-                typed = self
-                    .typed
-                    .entry((id, message.clone()))
-                    .or_insert_with(bind)
-                    .as_ref();
+                let bind = || self.parsed.bind_to_schema(value, &content);
+                typed = self.typed.entry(key).or_insert_with(bind).as_ref();
             }
 
-            let content = content_of(value);
             for binding in typed.into_iter().chain([&self.untyped]) {
                 if let Some(read) = content.fields(names, &binding.types) {
                     expression = &binding.expression;
@@ -212,6 +222,20 @@ impl ParsedCondition {
         }
     }
 
+    /// As in a query, a condition that takes times for numbers gets the stored numbers. The times
+    /// of Avro are times even without types, and compare with milliseconds.
+    fn bind_to_schema(&self, value: &Data, content: &Content) -> Option<Binding> {
+        let bind = |typing| self.bind(content.field_types(&self.fields, typing)?).ok();
+        let is_avro = value
+            .encoded
+            .as_ref()
+            .is_some_and(|encoded| encoded.schema.avro().is_some());
+        match bind(Typing::AllTimes) {
+            None if !is_avro => bind(Typing::Stored),
+            binding => binding,
+        }
+    }
+
     fn bind(&self, types: Vec<SqlType>) -> Result<Binding, SqlError> {
         let mut columns = Vec::new();
         for (name, ty) in self.fields.iter().zip(&types) {
@@ -237,24 +261,11 @@ fn pseudo_column(name: &Name) -> Option<(SqlType, Source)> {
     })
 }
 
-fn content_of<'a>(data: &'a Data) -> Content<'a> {
-    if let Some(encoded) = &data.encoded
-        && let Some(content) = Content::with_schema(&encoded.schema, &encoded.payload)
-    {
-        return content;
-    }
-
-    match data.shown {
-        Shown::Hex(_) => Content::plain(data.bytes),
-        _ => Content::plain(data.text().trim_start_matches('\u{feff}').as_bytes()),
-    }
-}
-
 fn whole(data: &Data) -> Value {
     match data.shown {
         Shown::Text(_) | Shown::Hex(_) => plain_value(data.bytes),
         Shown::Chosen { is_json: false, .. } => data.text().into(),
-        Shown::Schema(_) | Shown::Chosen { .. } => content_of(data).whole().into(),
+        Shown::Schema(_) | Shown::Chosen { .. } => data.content().whole().into(),
     }
 }
 

@@ -4,10 +4,9 @@ use std::borrow::Cow;
 
 use milena_client::Record;
 use milena_records::to_hex;
-use milena_schema::Schema;
+use milena_schema::{Form, Schema};
+use milena_sql_formats::{Content, Layouts};
 use milena_text::json::{Json, Syntax};
-
-use crate::avro;
 
 /// How deep a search looks into JSON that is itself in a JSON string.
 const QUOTING_LEVELS_MAX: usize = 3;
@@ -29,6 +28,16 @@ pub struct Data<'a> {
     /// What they stand for.
     pub shown: Shown<'a>,
     pub(crate) encoded: Option<Encoded<'a>>,
+    pub(crate) layouts: Layouts,
+}
+
+/// What matters to people in a record of Connect.
+#[derive(Default)]
+pub struct Nested {
+    /// The JSON without the schema that the record contains.
+    pub payload: Option<String>,
+    /// The `op` of a change event, and its row as JSON.
+    pub change: Option<(String, String)>,
 }
 
 /// Data with a schema. It is decoded a second time for a filter, or for its dates.
@@ -70,6 +79,7 @@ impl<'a> Data<'a> {
             bytes,
             shown,
             encoded: None,
+            layouts: Layouts::default(),
         }
     }
 
@@ -92,10 +102,56 @@ impl<'a> Data<'a> {
         }
     }
 
-    /// The text with Avro's dates and times in ISO 8601, if it has any.
+    /// The text with dates and times in ISO 8601 and decimals as numbers, if its schema has any.
     pub fn text_with_dates(&self) -> Option<String> {
-        let Encoded { schema, payload } = self.encoded.as_ref()?;
-        avro::with_dates(schema, payload)
+        // A search asks this of every record, and most schemas have no such types.
+        let is_promising = match &self.encoded {
+            Some(encoded) => self
+                .layouts
+                .may_have_marks(&encoded.schema, encoded.message().as_deref()),
+            None => matches!(self.shown, Shown::Text(_)),
+        };
+        if is_promising {
+            self.content().readable()
+        } else {
+            None
+        }
+    }
+
+    /// The parts of a record of Connect. `text` is [`Data::text_with_dates`], or else the text.
+    pub fn nested(&self, text: &str) -> Nested {
+        // The decoder `text` is the way to see such a record whole.
+        if matches!(self.shown, Shown::Chosen { .. }) {
+            return Nested::default();
+        }
+
+        let content = Content::plain(text.as_bytes(), &self.layouts);
+        let owned = |json: &[u8]| String::from_utf8_lossy(json).into_owned();
+        Nested {
+            payload: content.payload().map(owned),
+            change: content
+                .change()
+                .map(|[op, row]| (owned(op).trim_matches('"').to_owned(), owned(row))),
+        }
+    }
+
+    pub(crate) fn content(&self) -> Content<'_> {
+        if let Some(Encoded { schema, payload }) = &self.encoded
+            && let Ok(content) = Content::with_schema(
+                schema,
+                Cow::Borrowed(&payload[..]),
+                Form::Columns,
+                &self.layouts,
+            )
+        {
+            return content;
+        }
+
+        let json = match self.shown {
+            Shown::Hex(_) => self.bytes,
+            _ => self.text().trim_start_matches('\u{feff}').as_bytes(),
+        };
+        Content::plain(json, &self.layouts)
     }
 
     /// The JSON and its schema, if that is one of the registry.

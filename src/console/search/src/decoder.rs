@@ -2,6 +2,7 @@
 
 use milena_client::Record;
 use milena_client::registry::{RecordPart, Registry, RegistryError};
+use milena_sql_formats::Layouts;
 use milena_types::TopicPartition;
 
 use crate::data::{Data, Encoded, Shown};
@@ -13,6 +14,7 @@ pub struct Decoder {
     key: Choice,
     value: Choice,
     schemas: Option<milena_records::Decoder>,
+    layouts: Layouts,
     warnings: Vec<String>,
     /// Whether the brokers' own topics get [`Decoding::Internal`] unasked. That does not suit output
     /// that may be produced again.
@@ -35,6 +37,7 @@ impl Decoder {
             key: choice(key),
             value: choice(value),
             schemas: None,
+            layouts: Layouts::cached(),
             warnings: Vec::new(),
             detects_internal: true,
         }
@@ -63,6 +66,7 @@ impl Decoder {
             return Ok(None);
         };
 
+        let layouts = self.layouts.clone();
         let is_detected = self.detects_internal && is_internal(&partition.topic, part);
         let of_topic = is_detected.then_some(Decoding::Internal);
         let Some(decoding) = choice.decoding.as_ref().or(of_topic.as_ref()) else {
@@ -72,11 +76,11 @@ impl Decoder {
             if let Err(RegistryError::Unavailable(_)) = data {
                 self.schemas = None;
             }
-            return data.map(Some);
+            return data.map(|data| Some(Data { layouts, ..data }));
         };
 
         let reason = match decoding.read(&partition.topic, record, part, bytes) {
-            Ok(data) => return Ok(Some(data)),
+            Ok(data) => return Ok(Some(Data { layouts, ..data })),
             Err(reason) => reason,
         };
         if !choice.has_warned {

@@ -6,7 +6,8 @@ use milena_text::date::DAY_MS;
 use serde_json::{Value as Json, json};
 
 use crate::inference::{Inference, NameCase, decimal};
-use crate::json_read::{BytesAs, Parsed, Parser, time_type};
+use crate::json_read::{BytesAs, Meaning, Parsed, Parser};
+use crate::shape::{Shape, Typing};
 
 /// The schema that ksqlDB gives a type. `name` is the full name of the outermost record.
 pub fn schema_of(ty: &SqlType, name: &str) -> Json {
@@ -65,26 +66,50 @@ pub fn schema_of(ty: &SqlType, name: &str) -> Json {
     }
 }
 
-/// The SQL type of the records of a schema.
-pub fn sql_type(avro: &Avro, inference: &mut Inference) -> Parsed<SqlType> {
+pub fn shape(avro: &Avro, inference: &mut Inference) -> Parsed<Shape> {
     infer(avro, avro.root(), inference, 0)
 }
 
-fn infer(avro: &Avro, id: TypeId, inference: &mut Inference, depth: usize) -> Parsed<SqlType> {
+fn infer(avro: &Avro, id: TypeId, inference: &mut Inference, depth: usize) -> Parsed<Shape> {
     let depth = inference.enter(depth)?;
     let node = &avro[id];
-    if inference.converts_times
-        && let Some(unit) = node.time_type()
-    {
-        return Ok(time_type(unit));
-    }
 
-    Ok(match (&node.kind, node.logical_type()) {
-        (Kind::Union(branches), _) => match avro.only_branch(branches) {
+    let shape = match &node.kind {
+        Kind::Union(branches) => match avro.only_branch(branches) {
             Some(only) => infer(avro, only, inference, depth)?,
             // The text of whichever branch a record has.
-            None => SqlType::String,
+            None => Shape::Plain(SqlType::String),
         },
+        Kind::Map(values) => Shape::Map(
+            SqlType::String,
+            infer(avro, *values, inference, depth)?.into(),
+        ),
+        Kind::Array(items) => match infer(avro, *items, inference, depth)? {
+            Shape::Struct(pair) if is_map_entry(&avro[*items]) && pair.len() == 2 => {
+                Shape::map(&pair[0].1, pair[1].1.clone())
+            }
+            element => Shape::Array(element.into()),
+        },
+        Kind::Record { fields, .. } => {
+            let mut columns = Vec::new();
+            for field in fields {
+                columns.push((
+                    inference.name(&field.name),
+                    infer(avro, field.of, inference, depth)?,
+                ));
+            }
+            Shape::Struct(columns)
+        }
+        _ if let Some(unit) = node.logical_type().and(node.time_type()) => {
+            return Ok(Shape::Marked(Meaning::AvroTime(unit), simple_type(node)?));
+        }
+        _ => Shape::Plain(simple_type(node)?),
+    };
+    Ok(shape.named(node.text("connect.name")))
+}
+
+fn simple_type(node: &Type) -> Parsed<SqlType> {
+    Ok(match (&node.kind, node.logical_type()) {
         (Kind::Bytes | Kind::Fixed(_), Some("decimal")) => {
             decimal(node.number("precision"), node.number("scale"))?
         }
@@ -96,25 +121,6 @@ fn infer(avro: &Avro, id: TypeId, inference: &mut Inference, depth: usize) -> Pa
         (Kind::Long, _) => SqlType::BigInt,
         (Kind::Float | Kind::Double, _) => SqlType::Double,
         (Kind::Bytes | Kind::Fixed(_), _) => SqlType::Bytes,
-        (Kind::Map(values), _) => {
-            SqlType::map(SqlType::String, infer(avro, *values, inference, depth)?)
-        }
-        (Kind::Array(items), _) => match infer(avro, *items, inference, depth)? {
-            SqlType::Struct(pair) if is_map_entry(&avro[*items]) && pair.len() == 2 => {
-                SqlType::map(pair[0].ty.clone(), pair[1].ty.clone())
-            }
-            element => SqlType::array(element),
-        },
-        (Kind::Record { fields, .. }, _) => {
-            let mut columns = Vec::new();
-            for field in fields {
-                columns.push((
-                    inference.name(&field.name),
-                    infer(avro, field.of, inference, depth)?,
-                ));
-            }
-            SqlType::structure(columns)
-        }
         _ => SqlType::String,
     })
 }
@@ -247,7 +253,7 @@ fn put_record(
 /// A field without a default is NULL.
 fn put_default(avro: &Avro, field: &Field, out: &mut Vec<u8>) -> Parsed<()> {
     let ty = infer(avro, field.of, &mut Inference::new(NameCase::AsInSchema), 0)
-        .unwrap_or(SqlType::Null);
+        .map_or(SqlType::Null, |shape| shape.sql_type(Typing::Stored));
     let default = match field.default_value() {
         Some(json) => {
             Parser::with_bytes_as(json.to_string().as_bytes(), BytesAs::Characters).value(&ty)?

@@ -1,35 +1,18 @@
 //! Reads single records for the filters of the console and of `milena consume`, with the parser and
 //! the types of a query. A filter has no sample of its topic, so each record stands for itself.
 
-use std::borrow::Cow;
-
-use milena_schema::{Form, Schema};
 use milena_sql_core::ast::Name;
 use milena_sql_core::{SqlType, Value};
 
 pub use super::reader::plain_value;
-use crate::inference::{Inference, NameCase};
+use crate::content::{Content, find_member};
 use crate::json_read::Parser;
-use crate::topic_reader::Decoded;
+use crate::shape::Typing;
 
-/// A key or value that may have fields.
-pub struct Content<'a>(Decoded<'a>);
-
-impl<'a> Content<'a> {
-    /// Bytes that may be JSON.
-    pub fn plain(bytes: &'a [u8]) -> Content<'a> {
-        Content(Decoded::plain(Cow::Borrowed(bytes)))
-    }
-
-    /// `None` if `payload` does not fit `schema`.
-    pub fn with_schema(schema: &Schema, payload: &'a [u8]) -> Option<Content<'a>> {
-        let decoded = Decoded::with_schema(schema, Cow::Borrowed(payload), Form::Columns);
-        decoded.ok().map(Content)
-    }
-
+impl Content<'_> {
     /// All of it; `None` if it does not parse.
     pub fn whole(&self) -> Option<Value> {
-        let mut parser = self.parser();
+        let mut parser = self.filter_parser(0);
         let value = parser.value(&SqlType::Any).ok()?;
         parser.end().is_ok().then_some(value)
     }
@@ -37,51 +20,38 @@ impl<'a> Content<'a> {
     /// The value of each of `names` that it has. `None` if it is no object, or if a value does not
     /// fit its entry of `types`.
     pub fn fields(&self, names: &[Name], types: &[SqlType]) -> Option<Vec<Option<Value>>> {
-        let mut values: Vec<Option<Value>> = vec![None; names.len()];
-        let mut parser = self.parser();
-        let read = parser.object(|parser, field| {
-            for ((name, ty), value) in names.iter().zip(types).zip(&mut values) {
-                let is_open = value.as_ref().is_none_or(Value::is_null);
-                if field == name.written.as_bytes() || (is_open && may_mean(name, field)) {
-                    *value = Some(match parser.clone().value(ty) {
-                        Err(_) if *ty == SqlType::Any => Value::Null,
-                        read => read?,
-                    });
-                }
-            }
-            parser.skip()
-        });
-        (read.is_ok() && parser.end().is_ok()).then_some(values)
+        let members = self.members().ok()?;
+        let mut values = Vec::new();
+        for (name, ty) in names.iter().zip(types) {
+            let start = find_member(&self.json, &members, &name.written, !name.quoted);
+            values.push(
+                match start.map(|start| self.filter_parser(start).value(ty)) {
+                    Some(Err(_)) if *ty == SqlType::Any => Some(Value::Null),
+                    read => read.transpose().ok()?,
+                },
+            );
+        }
+        Some(values)
     }
 
-    fn parser(&self) -> Parser<'_> {
-        let mut parser = self.0.parser();
+    /// The types of the fields `names` in records of its schema; `None` if that gives no columns.
+    pub fn field_types(&self, names: &[Name], typing: Typing) -> Option<Vec<SqlType>> {
+        let columns = self.typed_columns(typing)?;
+        let mut types = Vec::new();
+        for name in names {
+            let meant = columns.iter().filter(|(_, field, _)| {
+                *field == name.written
+                    || (!name.quoted && field.eq_ignore_ascii_case(&name.written))
+            });
+            let best = meant.min_by_key(|(layer, field, _)| (*layer, *field != name.written));
+            types.push(best.map_or(SqlType::Any, |(.., ty)| ty.clone()));
+        }
+        Some(types)
+    }
+
+    fn filter_parser(&self, start: usize) -> Parser<'_> {
+        let mut parser = self.parser_at(start);
         parser.converts_times = true;
         parser
     }
-}
-
-/// The types of the fields `names` in records of `schema`; `None` if it gives no columns.
-pub fn field_types(schema: &Schema, message: Option<&str>, names: &[Name]) -> Option<Vec<SqlType>> {
-    let mut inference = Inference::new(NameCase::AsInSchema);
-    inference.converts_times = true;
-    let Ok(SqlType::Struct(fields)) = super::infer_with(schema, message, &mut inference) else {
-        return None;
-    };
-
-    let mut types = Vec::new();
-    for name in names {
-        let exact = fields.iter().find(|field| field.name == name.written);
-        let field = exact.or_else(|| {
-            fields
-                .iter()
-                .find(|field| may_mean(name, field.name.as_bytes()))
-        });
-        types.push(field.map_or(SqlType::Any, |field| field.ty.clone()));
-    }
-    Some(types)
-}
-
-fn may_mean(name: &Name, field: &[u8]) -> bool {
-    !name.quoted && field.eq_ignore_ascii_case(name.written.as_bytes())
 }

@@ -18,17 +18,11 @@ pub enum NameCase {
 pub struct Inference {
     types: usize,
     case: NameCase,
-    /// Whether times in any unit become times of SQL, which end at milliseconds.
-    pub converts_times: bool,
 }
 
 impl Inference {
     pub fn new(case: NameCase) -> Inference {
-        Inference {
-            types: 0,
-            case,
-            converts_times: false,
-        }
+        Inference { types: 0, case }
     }
 
     /// Counts one type, and returns the depth of its parts.

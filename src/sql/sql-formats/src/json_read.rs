@@ -1,10 +1,12 @@
 //! Reads JSON as values of known types. Fields that nothing asks for are checked and skipped,
 //! without being copied.
 
+use std::borrow::Cow;
+use std::ops::Range;
+
 use base64::prelude::{BASE64_STANDARD, Engine};
-use milena_schema::avro::TimeType;
-use milena_sql_core::{Decimal, Rounding, SqlType, Value, cast};
-use milena_text::date::DAY_MS;
+use milena_sql_core::{Decimal, MAX_PRECISION, Rounding, SqlType, Value, cast};
+use milena_text::date::{DAY_MS, Moment, TimeType};
 use milena_text::json::{self, Problem, Reader, Syntax};
 
 use crate::Format;
@@ -40,15 +42,54 @@ impl BytesAs {
     }
 }
 
+/// What a schema says about a value in a JSON text.
+#[derive(Clone, Copy)]
+pub enum Meaning {
+    /// A string with the bytes of the unscaled number.
+    Decimal {
+        scale: i32,
+    },
+    /// An object of `scale` and `value`.
+    VariableDecimal,
+    /// A number that has a unit by its name in Connect.
+    Time(TimeType),
+    /// A number that has a unit in Avro.
+    AvroTime(TimeType),
+    ZonedTimestamp,
+    /// Protobuf's `confluent.type.Decimal`.
+    DecimalMessage,
+    /// Protobuf's `google.type.Date`.
+    DateMessage,
+    /// Protobuf's `google.type.TimeOfDay`.
+    TimeMessage,
+}
+
+/// Where a value starts, and what it means.
+pub type Mark = (usize, Meaning);
+
+impl Meaning {
+    /// The marks for the [`times`](milena_schema::Decoded::times) of a text.
+    pub fn of_avro(times: Vec<(usize, TimeType)>) -> Vec<Mark> {
+        times
+            .into_iter()
+            .map(|(start, unit)| (start, Meaning::AvroTime(unit)))
+            .collect()
+    }
+}
+
 /// A position in one JSON text.
 #[derive(Clone)]
 pub struct Parser<'a> {
     reader: Reader<'a>,
     bytes_as: BytesAs,
-    /// The positions of the numbers to which a schema gives a unit of time.
-    times: &'a [(usize, TimeType)],
-    /// Whether such a number is a time also where any type is wanted.
+    /// In the order of the text.
+    marks: &'a [Mark],
+    /// Where the reader's bytes start in the text that the marks refer to.
+    start: usize,
+    /// Whether a time of Avro is a time also where any type is wanted.
     pub converts_times: bool,
+    /// Whether times keep their digits beyond milliseconds. A stream or table cannot hold those.
+    pub keeps_digits: bool,
 }
 
 impl<'a> Parser<'a> {
@@ -61,15 +102,25 @@ impl<'a> Parser<'a> {
         Parser {
             reader: Reader::new(bytes, Syntax::Unchecked, DEPTH_MAX),
             bytes_as,
-            times: &[],
+            marks: &[],
+            start: 0,
+            keeps_digits: false,
             converts_times: false,
         }
     }
 
-    /// Takes the [`times`](milena_schema::Decoded::times) of the text.
+    /// Takes the marks of a text in which its own bytes begin at `start`.
     #[inline]
-    pub fn with_times(self, times: &'a [(usize, TimeType)]) -> Parser<'a> {
-        Parser { times, ..self }
+    pub fn with_marks(self, marks: &'a [Mark], start: usize) -> Parser<'a> {
+        Parser {
+            marks,
+            start,
+            ..self
+        }
+    }
+
+    pub fn position(&self) -> usize {
+        self.start + self.reader.position()
     }
 
     /// The next byte that is not white space; 0 at the end.
@@ -102,6 +153,16 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
+    /// Passes an object, and calls `member` with each name and the place of its value.
+    pub fn places(&mut self, mut member: impl FnMut(Cow<'a, [u8]>, Range<usize>)) -> Parsed<()> {
+        self.reader.open_object().map_err(explain)?;
+        while let Some(name) = self.reader.next_key().map_err(explain)? {
+            let length = self.raw()?.len();
+            member(name, self.position() - length..self.position());
+        }
+        Ok(())
+    }
+
     #[inline(always)]
     pub fn skip(&mut self) -> Parsed<()> {
         self.reader.skip().map_err(explain)
@@ -127,20 +188,11 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    /// Like [`Parser::fields`], but a value that does not fit its type stays NULL.
-    pub fn fitting_fields(&mut self, wanted: &[Wanted], row: &mut [Value]) -> Parsed<()> {
-        self.object(|parser, name| {
-            if let Some(field) = find(wanted, name, row) {
-                row[field.slot] = parser.clone().value(&field.ty).unwrap_or(Value::Null);
-            }
-            parser.skip()
-        })
-    }
-
     /// Like [`Parser::value`], with shortcuts for the most frequent values.
     #[inline]
     fn value_into(&mut self, ty: &SqlType, slot: &mut Value) -> Parsed<()> {
         if matches!(ty, SqlType::Any | SqlType::String)
+            && self.marks.is_empty()
             && let Some(bytes) = self.reader.plain_string()
         {
             *slot = Value::string(self.text(bytes)?);
@@ -161,6 +213,12 @@ impl<'a> Parser<'a> {
     }
 
     pub fn value(&mut self, ty: &SqlType) -> Parsed<Value> {
+        if !self.marks.is_empty()
+            && let Some(read) = self.marked_value(ty)
+        {
+            return read;
+        }
+
         match (self.peek(), ty) {
             (b'"', SqlType::Boolean) => Err(mismatch("a string", ty)),
             (b'"', _) => {
@@ -170,19 +228,6 @@ impl<'a> Parser<'a> {
             (b'{' | b'[', SqlType::String) => Ok(Value::string(compact(self.raw()?))),
             (b'{', _) => self.object_value(ty),
             (b'[', _) => self.array_value(ty),
-            _ if ty.is_time()
-                && let Some(unit) = self.next_unit() =>
-            {
-                self.time(unit, ty)
-            }
-            _ if self.converts_times
-                && *ty == SqlType::Any
-                && let Some(unit) = self.next_unit() =>
-            {
-                let time = self.clone().time(unit, &time_type(unit));
-                let number = self.value(&SqlType::BigInt);
-                time.or(number)
-            }
             _ => match (self.reader.word().map_err(explain)?, ty) {
                 (b"null", _) => Ok(Value::Null),
                 (word, SqlType::String) => Ok(Value::string(String::from_utf8_lossy(word))),
@@ -196,16 +241,118 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn next_unit(&self) -> Option<TimeType> {
-        let found = self
-            .times
-            .binary_search_by_key(&self.reader.position(), |(start, _)| *start);
-        Some(self.times[found.ok()?].1)
+    /// The next value as JSON for people. `None` if it is that already, or makes no sense.
+    pub fn readable(&mut self, meaning: Meaning) -> Option<String> {
+        let text = match meaning {
+            Meaning::Decimal { scale } if self.peek() == b'"' => {
+                return Some(self.unscaled(scale)?.to_string());
+            }
+            Meaning::VariableDecimal | Meaning::DecimalMessage => {
+                return Some(self.scaled()?.to_string());
+            }
+            Meaning::Time(unit) | Meaning::AvroTime(unit) => {
+                unit.format(self.value(&SqlType::BigInt).ok()?.as_i64()?)?
+            }
+            Meaning::DateMessage => self.value(&SqlType::Date).ok()?.to_string(),
+            Meaning::TimeMessage => self.time_message().ok()?.to_string(),
+            Meaning::Decimal { .. } | Meaning::ZonedTimestamp => return None,
+        };
+        Some(format!("\"{text}\""))
     }
 
-    /// Converts the next number as a cast would: SQL's times end at milliseconds.
+    /// Reads the next value as what it means. `None` if it has no mark, or if `ty` asks for the
+    /// stored form.
+    fn marked_value(&mut self, ty: &SqlType) -> Option<Parsed<Value>> {
+        let first = self.peek();
+        let found = self
+            .marks
+            .binary_search_by_key(&self.position(), |(start, _)| *start);
+        let (_, meaning) = self.marks[found.ok()?];
+        let wants_number = ty.is_number() || *ty == SqlType::Any;
+
+        // A value that is not what its schema says is read as if it had no mark.
+        let mut ahead = self.clone();
+        let value = match (meaning, first) {
+            (Meaning::Decimal { scale }, b'"') if wants_number => {
+                return self.exact(ty, |parser| parser.unscaled(scale));
+            }
+            (Meaning::VariableDecimal, b'{') if wants_number => {
+                return self.exact(ty, Parser::scaled);
+            }
+            (Meaning::Time(unit) | Meaning::AvroTime(unit), b'-' | b'0'..=b'9') if ty.is_time() => {
+                return Some(self.time(unit, ty));
+            }
+            (Meaning::AvroTime(unit), _) if self.converts_times && *ty == SqlType::Any => {
+                ahead.time(unit, &time_type(unit)).ok()?
+            }
+            (Meaning::ZonedTimestamp, b'"') if self.keeps_digits && *ty == SqlType::Timestamp => {
+                let text = ahead.value(&SqlType::String).ok()?;
+                Value::Moment(Moment::parse_timestamp(text.as_str()?)?)
+            }
+            _ => return None,
+        };
+        *self = ahead;
+        Some(Ok(value))
+    }
+
+    /// The decimal that `read` gives, as a `ty`. If there is none, ANY gets the stored form.
+    fn exact(
+        &mut self,
+        ty: &SqlType,
+        read: impl Fn(&mut Self) -> Option<Decimal>,
+    ) -> Option<Parsed<Value>> {
+        let mut ahead = self.clone();
+        let value = match (read(&mut ahead), ty) {
+            (exact, SqlType::Any) => Some(Value::Decimal(exact?)),
+            (Some(exact), SqlType::Decimal { .. }) => decimal(&exact, ty),
+            (Some(exact), _) => number(exact.to_string().as_bytes(), ty),
+            (None, _) => return None,
+        };
+        *self = ahead;
+        Some(value.ok_or_else(|| mismatch("the decimal", ty)))
+    }
+
+    /// Reads the bytes of a decimal.
+    fn unscaled(&mut self, scale: i32) -> Option<Decimal> {
+        decimal_of(&self.value(&SqlType::Bytes).ok()?, scale)
+    }
+
+    /// Reads an object with the bytes and the scale of a decimal.
+    fn scaled(&mut self) -> Option<Decimal> {
+        let parts = self
+            .structure(&[("value", &SqlType::Bytes), ("scale", &SqlType::Int)])
+            .ok()?;
+        decimal_of(&parts[0], parts[1].as_i64()?.try_into().ok()?)
+    }
+
+    fn time_message(&mut self) -> Parsed<Moment> {
+        let parts = self.structure(
+            &["hours", "minutes", "seconds", "nanos"].map(|name| (name, &SqlType::Int)),
+        )?;
+        let [hours, minutes, seconds, nanos] =
+            [0, 1, 2, 3].map(|index| parts[index].as_i64().unwrap_or(0));
+        let finer = nanos.rem_euclid(1_000_000) as u32;
+        Ok(Moment {
+            millis: ((hours * 60 + minutes) * 60 + seconds) * 1000 + nanos.div_euclid(1_000_000),
+            nanos: finer,
+            is_time_of_day: true,
+            places: if finer == 0 { 3 } else { 9 },
+            is_utc: false,
+        })
+    }
+
+    /// Converts the next number as a cast would.
     fn time(&mut self, unit: TimeType, ty: &SqlType) -> Parsed<Value> {
         let count = self.value(&SqlType::BigInt)?;
+        if self.keeps_digits
+            && *ty == time_type(unit)
+            && let Some(moment) = count.as_i64().and_then(|count| unit.moment(count))
+            // Postgres has the time 24:00.
+            && (moment.places > 3 || whole(moment.millis, ty).is_none())
+        {
+            return Ok(Value::Moment(moment));
+        }
+
         let millis = count.as_i64().and_then(|count| unit.millis_of(count));
         let value = millis.and_then(|millis| match (ty, unit.is_time_of_day) {
             (SqlType::Time, true) | (SqlType::Timestamp, false) => whole(millis, ty),
@@ -302,27 +449,8 @@ impl<'a> Parser<'a> {
                 )
                 .ok()
             }
-            SqlType::Time => {
-                let parts = self.structure(&[
-                    ("hours", int),
-                    ("minutes", int),
-                    ("seconds", int),
-                    ("nanos", int),
-                ])?;
-                let [hours, minutes, seconds, nanos] =
-                    [0, 1, 2, 3].map(|index| parts[index].as_i64().unwrap_or(0));
-                let millis = ((hours * 60 + minutes) * 60 + seconds) * 1000 + nanos / 1_000_000;
-                whole(millis, ty)
-            }
-            SqlType::Decimal { .. } => {
-                match &self.structure(&[("value", &SqlType::Bytes), ("scale", int)])?[..] {
-                    [Value::Bytes(bytes), Value::Int(scale @ 0..=1000)] => {
-                        Decimal::from_be_bytes(bytes, scale.unsigned_abs())
-                            .and_then(|number| decimal(&number, ty))
-                    }
-                    _ => None,
-                }
-            }
+            SqlType::Time => whole(self.time_message()?.millis, ty),
+            SqlType::Decimal { .. } => self.scaled().and_then(|number| decimal(&number, ty)),
             _ => None,
         })
     }
@@ -332,7 +460,7 @@ impl<'a> Parser<'a> {
 pub fn time_type(unit: TimeType) -> SqlType {
     if unit.is_time_of_day {
         SqlType::Time
-    } else if unit.millis_of(1) == Some(DAY_MS) {
+    } else if unit == TimeType::DATE {
         SqlType::Date
     } else {
         SqlType::Timestamp
@@ -400,6 +528,20 @@ fn compact(json: &[u8]) -> String {
         }
     }
     String::from_utf8_lossy(&kept).into_owned()
+}
+
+/// `None` if the number has more than [`MAX_PRECISION`] digits.
+fn decimal_of(unscaled: &Value, scale: i32) -> Option<Decimal> {
+    let Value::Bytes(bytes) = unscaled else {
+        return None;
+    };
+    if bytes.len() > MAX_PRECISION as usize || scale.unsigned_abs() > MAX_PRECISION {
+        return None;
+    }
+
+    let number =
+        Decimal::from_be_bytes_unlimited(bytes, scale.into()).rescale(scale.max(0), Rounding::Down);
+    (number.precision() <= MAX_PRECISION).then_some(number)
 }
 
 /// ksqlDB does not round what it reads.

@@ -5,7 +5,8 @@ use milena_sql_core::SqlType;
 use serde_json::{Map, Value as Json, json};
 
 use crate::inference::{Inference, decimal};
-use crate::json_read::Parsed;
+use crate::json_read::{Meaning, Parsed};
+use crate::shape::Shape;
 
 const CLASSES: &str = "org.apache.kafka.connect.data.";
 
@@ -54,12 +55,12 @@ pub fn schema_of(ty: &SqlType) -> Json {
     }
 }
 
-pub fn sql_type(text: &str, inference: &mut Inference) -> Parsed<SqlType> {
+pub fn shape(text: &str, inference: &mut Inference) -> Parsed<Shape> {
     let root: Json = serde_json::from_str(text).map_err(|error| error.to_string())?;
     infer(&root, &root, inference, 0)
 }
 
-fn infer(root: &Json, schema: &Json, inference: &mut Inference, depth: usize) -> Parsed<SqlType> {
+fn infer(root: &Json, schema: &Json, inference: &mut Inference, depth: usize) -> Parsed<Shape> {
     let depth = inference.enter(depth)?;
     if let Some(address) = schema["$ref"].as_str() {
         let target = address
@@ -77,7 +78,7 @@ fn infer(root: &Json, schema: &Json, inference: &mut Inference, depth: usize) ->
         let not_null = Vec::from_iter(branches.iter().filter(|branch| branch["type"] != "null"));
         return match not_null[..] {
             [only] => infer(root, only, inference, depth),
-            _ => Ok(SqlType::String),
+            _ => Ok(Shape::Plain(SqlType::String)),
         };
     }
 
@@ -95,23 +96,28 @@ fn infer(root: &Json, schema: &Json, inference: &mut Inference, depth: usize) ->
     };
 
     let mut part = |schema| infer(root, schema, inference, depth);
-    Ok(match (kind, schema["connect.type"].as_str(), class) {
+    let shape = match (kind, schema["connect.type"].as_str(), class) {
         (.., Some("Decimal")) => {
-            decimal(parameter("connect.decimal.precision"), parameter("scale"))?
+            let ty = decimal(parameter("connect.decimal.precision"), parameter("scale"))?;
+            let scale = schema["connect.parameters"]["scale"].as_str();
+            match scale.and_then(|text| text.parse().ok()) {
+                Some(scale) => Shape::Marked(Meaning::Decimal { scale }, ty),
+                None => Shape::Plain(ty),
+            }
         }
-        (.., Some("Date")) => SqlType::Date,
-        (.., Some("Time")) => SqlType::Time,
-        (.., Some("Timestamp")) => SqlType::Timestamp,
-        (Some("boolean"), ..) => SqlType::Boolean,
-        (Some("integer"), Some("int8" | "int16" | "int32"), _) => SqlType::Int,
-        (Some("integer"), ..) => SqlType::BigInt,
-        (Some("number"), ..) => SqlType::Double,
-        (Some("string"), Some("bytes"), _) => SqlType::Bytes,
+        (.., Some("Date")) => Shape::Plain(SqlType::Date),
+        (.., Some("Time")) => Shape::Plain(SqlType::Time),
+        (.., Some("Timestamp")) => Shape::Plain(SqlType::Timestamp),
+        (Some("boolean"), ..) => Shape::Plain(SqlType::Boolean),
+        (Some("integer"), Some("int8" | "int16" | "int32"), _) => Shape::Plain(SqlType::Int),
+        (Some("integer"), ..) => Shape::Plain(SqlType::BigInt),
+        (Some("number"), ..) => Shape::Plain(SqlType::Double),
+        (Some("string"), Some("bytes"), _) => Shape::Plain(SqlType::Bytes),
         (Some("array"), Some("map"), _) => {
             let entry = &schema["items"]["properties"];
-            SqlType::map(part(&entry["key"])?, part(&entry["value"])?)
+            Shape::map(&part(&entry["key"])?, part(&entry["value"])?)
         }
-        (Some("array"), ..) => SqlType::array(part(&schema["items"])?),
+        (Some("array"), ..) => Shape::Array(part(&schema["items"])?.into()),
         (Some("object") | None, ..) if let Some(properties) = schema["properties"].as_object() => {
             let mut properties = Vec::from_iter(properties);
             properties
@@ -121,11 +127,13 @@ fn infer(root: &Json, schema: &Json, inference: &mut Inference, depth: usize) ->
             for (name, schema) in properties {
                 fields.push((inference.name(name), infer(root, schema, inference, depth)?));
             }
-            SqlType::structure(fields)
+            Shape::Struct(fields)
         }
-        (Some("object"), ..) => {
-            SqlType::map(SqlType::String, part(&schema["additionalProperties"])?)
-        }
-        _ => SqlType::String,
-    })
+        (Some("object"), ..) => Shape::Map(
+            SqlType::String,
+            part(&schema["additionalProperties"])?.into(),
+        ),
+        _ => Shape::Plain(SqlType::String),
+    };
+    Ok(shape.named(schema["title"].as_str()))
 }

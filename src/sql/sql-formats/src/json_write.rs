@@ -57,9 +57,11 @@ pub fn write(value: &Value, ty: &SqlType, times: Times, out: &mut String) {
                 ms % 1000
             );
         }
-        Value::Double(_) | Value::Date(_) | Value::Time(_) | Value::Timestamp(_) => {
-            quote(&value.to_string(), out)
-        }
+        Value::Double(_)
+        | Value::Date(_)
+        | Value::Time(_)
+        | Value::Timestamp(_)
+        | Value::Moment(_) => quote(&value.to_string(), out),
         Value::String(text) => quote(text, out),
         Value::Bytes(bytes) => quote(&BASE64_STANDARD.encode(bytes), out),
         Value::Struct(values) if let SqlType::Struct(fields) = ty => {

@@ -6,22 +6,29 @@
 )]
 
 mod avro;
+mod connect_schema;
+mod content;
 mod error;
 pub mod filtering;
 mod inference;
 pub mod json_read;
 mod json_schema;
 pub mod json_write;
+mod layout;
 mod plain;
 mod protobuf;
 mod reader;
+mod shape;
 mod topic_reader;
 mod writer;
 
+pub use content::{Content, Layer, schema_columns};
 pub use inference::NameCase;
+pub use layout::Layouts;
 use milena_schema::Schema;
 use milena_sql_core::{Field, SqlType};
 pub use reader::{KnownSchemas, Reader, Unread, as_text, decode};
+pub use shape::Typing;
 pub use topic_reader::{TopicReader, schema_id};
 pub use writer::Writer;
 
@@ -284,23 +291,20 @@ fn message(
 
 /// The SQL type of the records of `schema`. `name` selects a Protobuf message.
 pub fn infer(schema: &Schema, name: Option<&str>, case: NameCase) -> Result<SqlType> {
-    infer_with(schema, name, &mut inference::Inference::new(case))
+    Ok(shape_of(schema, name, case)?.sql_type(Typing::Stored))
 }
 
-fn infer_with(
-    schema: &Schema,
-    name: Option<&str>,
-    inference: &mut inference::Inference,
-) -> Result<SqlType> {
-    let ty = if let Some(avro) = schema.avro() {
-        avro::sql_type(&avro, inference)
+fn shape_of(schema: &Schema, name: Option<&str>, case: NameCase) -> Result<shape::Shape> {
+    let inference = &mut inference::Inference::new(case);
+    let shape = if let Some(avro) = schema.avro() {
+        avro::shape(&avro, inference)
     } else if schema.format() == milena_schema::Format::Json {
-        json_schema::sql_type(schema.text(), inference)
+        json_schema::shape(schema.text(), inference)
     } else {
-        protobuf::sql_type(&message(schema, name)?.0, inference, 0)
+        protobuf::shape(&message(schema, name)?.0, inference, 0)
     };
 
-    ty.map_err(|why| {
+    shape.map_err(|why| {
         mistake(format!(
             "The schema gives no columns: {why}. List the columns in the statement."
         ))

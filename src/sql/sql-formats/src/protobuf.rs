@@ -11,7 +11,8 @@ use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 
 use crate::Nullable;
 use crate::inference::{Inference, decimal};
-use crate::json_read::Parsed;
+use crate::json_read::{Meaning, Parsed};
+use crate::shape::Shape;
 
 /// The text of a schema that is being written.
 struct File {
@@ -145,11 +146,11 @@ fn is_wrapper(message: &MessageDescriptor) -> bool {
     is_simple && message.package_name() == "google.protobuf" && message.name().ends_with("Value")
 }
 
-pub fn sql_type(
+pub fn shape(
     message: &MessageDescriptor,
     inference: &mut Inference,
     depth: usize,
-) -> Parsed<SqlType> {
+) -> Parsed<Shape> {
     let mut fields = Vec::new();
     for field in message.fields() {
         let depth = inference.enter(depth)?;
@@ -161,42 +162,39 @@ pub fn sql_type(
         });
 
         let ty = match element {
-            SqlType::Struct(pair) if is_entry && (field.is_list() || field.is_map()) => {
-                SqlType::map(pair[0].ty.clone(), pair[1].ty.clone())
+            Shape::Struct(pair) if is_entry && (field.is_list() || field.is_map()) => {
+                Shape::map(&pair[0].1, pair[1].1.clone())
             }
-            _ if field.is_list() => SqlType::array(element),
+            _ if field.is_list() => Shape::Array(element.into()),
             _ => element,
         };
         fields.push((inference.name(field.name()), ty));
     }
 
-    Ok(SqlType::structure(fields))
+    Ok(Shape::Struct(fields))
 }
 
-fn element_type(
-    field: &FieldDescriptor,
-    inference: &mut Inference,
-    depth: usize,
-) -> Parsed<SqlType> {
+fn element_type(field: &FieldDescriptor, inference: &mut Inference, depth: usize) -> Parsed<Shape> {
     Ok(match field.kind() {
-        Kind::Bool => SqlType::Boolean,
-        Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => SqlType::Int,
-        Kind::Float | Kind::Double => SqlType::Double,
-        Kind::String | Kind::Enum(_) => SqlType::String,
-        Kind::Bytes => SqlType::Bytes,
+        Kind::Bool => Shape::Plain(SqlType::Boolean),
+        Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => Shape::Plain(SqlType::Int),
+        Kind::Float | Kind::Double => Shape::Plain(SqlType::Double),
+        Kind::String | Kind::Enum(_) => Shape::Plain(SqlType::String),
+        Kind::Bytes => Shape::Plain(SqlType::Bytes),
         Kind::Message(message) => match (message.full_name(), message.get_field_by_name("value")) {
-            ("google.protobuf.Timestamp", _) => SqlType::Timestamp,
-            ("google.type.Date", _) => SqlType::Date,
-            ("google.type.TimeOfDay", _) => SqlType::Time,
+            ("google.protobuf.Timestamp", _) => Shape::Plain(SqlType::Timestamp),
+            ("google.type.Date", _) => Shape::Marked(Meaning::DateMessage, SqlType::Date),
+            ("google.type.TimeOfDay", _) => Shape::Marked(Meaning::TimeMessage, SqlType::Time),
             ("confluent.type.Decimal", _) => {
-                decimal(parameter(field, "precision"), parameter(field, "scale"))?
+                let ty = decimal(parameter(field, "precision"), parameter(field, "scale"))?;
+                Shape::Marked(Meaning::DecimalMessage, ty)
             }
             (_, Some(inner)) if is_wrapper(&message) => element_type(&inner, inference, depth)?,
             // Durations, `Any` and so on have a JSON form of their own.
-            _ if message.package_name() == "google.protobuf" => SqlType::String,
-            _ => sql_type(&message, inference, depth)?,
+            _ if message.package_name() == "google.protobuf" => Shape::Plain(SqlType::String),
+            _ => shape(&message, inference, depth)?.named(Some(message.name())),
         },
-        _ => SqlType::BigInt,
+        _ => Shape::Plain(SqlType::BigInt),
     })
 }
 

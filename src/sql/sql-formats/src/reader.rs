@@ -7,8 +7,10 @@ use milena_client::registry::RecordPart;
 use milena_schema::{Decoded, Form, Schema, SchemaId};
 use milena_sql_core::{SqlType, Value};
 
+use crate::content::{Content, may_be_envelope};
 use crate::error::Result;
-use crate::json_read::{BytesAs, Parser, Wanted, from_text};
+use crate::json_read::{BytesAs, Meaning, Parser, Wanted, from_text};
+use crate::layout::Layouts;
 use crate::{Format, Part, plain};
 
 /// The schemas that a reader has fetched, or why the registry has none.
@@ -77,6 +79,9 @@ pub struct Reader {
     positions: Vec<usize>,
     /// The schema of PROTOBUF_NOSR.
     schema: Option<Schema>,
+    /// Whether the columns are those of the `payload`, if a record has a schema of Connect.
+    reads_payload: bool,
+    layouts: Layouts,
 }
 
 impl Reader {
@@ -100,7 +105,19 @@ impl Reader {
             None
         };
 
+        let is_of_envelope = |name: &str| {
+            name.eq_ignore_ascii_case("schema") || name.eq_ignore_ascii_case("payload")
+        };
+        let reads_payload = match part.ty() {
+            SqlType::Struct(fields) => !fields.iter().any(|field| is_of_envelope(&field.name)),
+            // These can hold the whole record.
+            SqlType::String | SqlType::Map(..) => false,
+            _ => true,
+        };
+
         Ok(Reader {
+            reads_payload,
+            layouts: Layouts::cached(),
             part: part.clone(),
             is_bare: part.is_bare(),
             wanted,
@@ -123,10 +140,23 @@ impl Reader {
             // As in ksqlDB, both formats read JSON with and without a schema id.
             Format::Json | Format::JsonSr => {
                 let json = SchemaId::split(bytes).map_or(bytes, |(_, payload)| payload);
+                if may_be_envelope(json) {
+                    return self.read_envelope(json, row);
+                }
                 self.read_json(Parser::new(json), row)
             }
             _ => self.read_other(bytes, headers, known, row),
         }
+    }
+
+    fn read_envelope(&self, json: &[u8], row: &mut [Value]) -> Result<bool, Unread> {
+        let content = Content::plain(json, &self.layouts);
+        let place = match &content.envelope {
+            Some(envelope) if self.reads_payload => envelope.payload.clone(),
+            _ => 0..json.len(),
+        };
+        let parser = Parser::new(&json[place.clone()]).with_marks(&content.marks, place.start);
+        self.read_json(parser, row)
     }
 
     fn read_other(
@@ -182,7 +212,8 @@ impl Reader {
                     .ok_or_else(|| invalid("it has no schema id"))?;
                 let (decoded, format) = decode(known, id, &payload, Form::Columns)?;
                 let parser = Parser::with_bytes_as(decoded.json.as_bytes(), BytesAs::of(format));
-                return self.read_json(parser.with_times(&decoded.times), row);
+                let marks = Meaning::of_avro(decoded.times);
+                return self.read_json(parser.with_marks(&marks, 0), row);
             }
         }
 

@@ -8,11 +8,12 @@ use std::borrow::Cow;
 
 use milena_client::registry::RecordPart;
 use milena_client::{Header, TopicName};
-use milena_schema::avro::TimeType;
-use milena_schema::{Form, Schema, SchemaId};
+use milena_schema::{Form, SchemaId};
 use milena_sql_core::Value;
 
-use crate::json_read::{BytesAs, Parser, Wanted};
+use crate::content::{Content, find_member};
+use crate::json_read::{Parser, Wanted};
+use crate::layout::Layouts;
 use crate::reader::untyped;
 use crate::{Format, KnownSchemas, Unread};
 
@@ -41,53 +42,9 @@ pub struct TopicReader {
     /// The slot of `ROWVAL`, if it is read.
     pub whole_value: Option<usize>,
     pub fields: Vec<Wanted>,
-}
-
-/// A value as JSON.
-pub(super) struct Decoded<'a> {
-    json: Cow<'a, [u8]>,
-    bytes_as: BytesAs,
-    times: Vec<(usize, TimeType)>,
-    /// Why a part is shown as bytes.
-    warning: Option<String>,
-}
-
-impl<'a> Decoded<'a> {
-    pub fn plain(json: Cow<'a, [u8]>) -> Decoded<'a> {
-        Decoded {
-            json,
-            bytes_as: BytesAs::Base64,
-            times: Vec::new(),
-            warning: None,
-        }
-    }
-
-    #[inline]
-    pub fn with_schema(
-        schema: &Schema,
-        payload: Cow<'a, [u8]>,
-        form: Form,
-    ) -> Result<Decoded<'a>, Unread> {
-        let format = Format::of_schema(schema);
-        if format == Format::JsonSr {
-            return Ok(Decoded::plain(payload));
-        }
-
-        let decoded = schema
-            .decode_as(&payload, form)
-            .map_err(|error| Unread::Invalid(error.to_string().into()))?;
-        Ok(Decoded {
-            json: Cow::Owned(decoded.json.into_bytes()),
-            bytes_as: BytesAs::of(format),
-            times: decoded.times,
-            warning: decoded.warning,
-        })
-    }
-
-    #[inline]
-    pub fn parser(&self) -> Parser<'_> {
-        Parser::with_bytes_as(&self.json, self.bytes_as).with_times(&self.times)
-    }
+    /// Whether a field may be in an inner [`Layer`](crate::Layer).
+    pub has_layers: bool,
+    pub layouts: Layouts,
 }
 
 impl TopicReader {
@@ -134,6 +91,14 @@ impl TopicReader {
             };
         }
 
+        // This only saves time.
+        if !self.has_layers && !self.fields.is_empty() && schema_id(value, headers).is_none() {
+            let mut parser = Parser::new(value);
+            if parser.fields(&self.fields, row).is_ok() && parser.end().is_ok() {
+                return Ok(problem);
+            }
+        }
+
         if !self.fields.is_empty() {
             let of_fields = match self.decode(value, headers, known, Form::Columns) {
                 Ok(decoded) => self.read_fields(&decoded, row),
@@ -172,40 +137,53 @@ impl TopicReader {
         headers: &[Header],
         known: &KnownSchemas,
         form: Form,
-    ) -> Result<Decoded<'a>, Unread> {
+    ) -> Result<Content<'a>, Unread> {
         let Some((id, payload)) = schema_id(value, headers) else {
-            return Ok(Decoded::plain(Cow::Borrowed(value)));
+            return Ok(Content::plain(value, &self.layouts));
         };
 
         // A JSON topic needs no registry, even if some of its values start as a schema id does.
         if self.format == Format::Json {
-            return Ok(Decoded::plain(payload));
+            return Ok(Content::plain(payload, &self.layouts));
         }
 
         let schema = known.get(&id).ok_or(Unread::NeedsSchema(id))?;
         let schema = schema
             .as_ref()
             .map_err(|why| Unread::Invalid(why.clone()))?;
-        Decoded::with_schema(schema, payload, form)
+        Ok(Content::with_schema(schema, payload, form, &self.layouts)?)
     }
 
-    #[inline]
-    fn read_fields(&self, decoded: &Decoded<'_>, row: &mut [Value]) -> Option<Box<str>> {
-        let mut parser = decoded.parser();
-        let read = parser.fields(&self.fields, row).and_then(|()| parser.end());
-        let Err(why) = read else {
-            return decoded.warning.as_deref().map(partly_parsed);
+    fn read_fields(&self, content: &Content<'_>, row: &mut [Value]) -> Option<Box<str>> {
+        let mut parser = content.parser_at(0);
+        if !self.has_layers && parser.fields(&self.fields, row).is_ok() && parser.end().is_ok() {
+            return content.warning.as_deref().map(partly_parsed);
+        }
+
+        // A truncated record has no fields.
+        for field in &self.fields {
+            row[field.slot] = Value::Null;
+        }
+        let members = match content.members() {
+            Ok(members) => members,
+            Err(why) => return Some(unparsed(&why)),
         };
 
-        // A value that does not fit its column hides no other. A truncated record has no fields.
-        let mut parser = decoded.parser();
-        if parser.fitting_fields(&self.fields, row).is_err() || parser.end().is_err() {
-            for field in &self.fields {
-                row[field.slot] = Value::Null;
+        // A value that does not fit its column hides no other.
+        let mut problem = None;
+        for Wanted { name, ty, slot } in &self.fields {
+            let Some(start) = find_member(&content.json, &members, name, true) else {
+                continue;
+            };
+            match content.parser_at(start).value(ty) {
+                Ok(value) => row[*slot] = value,
+                Err(why) => _ = problem.get_or_insert_with(|| format!("{name}: {why}")),
             }
-            return Some(unparsed(&why));
         }
-        Some(partly_parsed(&why))
+        problem
+            .as_deref()
+            .or(content.warning.as_deref())
+            .map(partly_parsed)
     }
 }
 

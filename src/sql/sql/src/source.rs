@@ -4,7 +4,7 @@ use milena_client::TopicName;
 use milena_sql_core::ast::{ColumnRole, SourceKind};
 use milena_sql_core::{Column, Field, SqlType, TimePattern};
 use milena_sql_formats::json_read::Wanted;
-use milena_sql_formats::{Encoding, Format, Part, TopicReader};
+use milena_sql_formats::{Encoding, Format, Layouts, Part, TopicReader};
 
 use crate::error::{Error, Result, refuse};
 
@@ -118,6 +118,8 @@ pub struct Source {
     pub is_topic: bool,
     /// For such a topic: the slot of `ROWVAL`, if that is the whole value and not a field of it.
     pub whole_value: Option<usize>,
+    /// For such a topic: whether its records nest their rows, as those of Connect do.
+    pub has_layers: bool,
     pub statement: String,
 }
 
@@ -210,6 +212,8 @@ impl Source {
             has_number_keys: self.key.format == Format::Kafka,
             whole_value: self.whole_value.filter(|slot| is_wanted(*slot)),
             fields,
+            has_layers: self.has_layers,
+            layouts: Layouts::cached(),
         }
     }
 

@@ -172,18 +172,21 @@ pub async fn produce(call: &Call<'_>, body: Produce, applies: bool) -> Result<Re
              key back.",
         );
     }
-    match &after.value {
-        None => {
-            let warning = "The value is null. In a compacted topic, that deletes the key.";
-            report.warnings.push(warning.to_owned());
-        }
-        Some(value) if value.with_schema().is_none() && has_schema(call, &topic).await => {
-            report.warnings.push(format!(
-                "{topic} has a schema, but this value is sent without one, so its consumers may not \
-                 be able to read it. Choose the format “JSON with a schema”."
-            ));
-        }
-        Some(_) => {}
+    if after.value.is_none() {
+        report.warn("The value is null. In a compacted topic, that deletes the key.");
+    }
+    if lacks_schema(call, &topic, "key", after.key.as_ref()).await {
+        report.warn(format!(
+            "The keys of {topic} have a schema, but this key is sent without one. It replaces or \
+             deletes none of them, and consumers may not be able to read it. Choose the format \
+             “JSON with a schema”."
+        ));
+    }
+    if lacks_schema(call, &topic, "value", after.value.as_ref()).await {
+        report.warn(format!(
+            "{topic} has a schema, but this value is sent without one, so its consumers may not \
+             be able to read it. Choose the format “JSON with a schema”."
+        ));
     }
 
     if !applies {
@@ -457,12 +460,21 @@ fn shown(data: &Data) -> String {
     }
 }
 
-async fn has_schema(call: &Call<'_>, topic: &TopicName) -> bool {
+/// Whether `data` has no schema, although the registry has one for this `part` of the topic.
+async fn lacks_schema(
+    call: &Call<'_>,
+    topic: &TopicName,
+    part: &str,
+    data: Option<&Data<'_>>,
+) -> bool {
+    if data.is_none_or(|data| data.with_schema().is_some()) {
+        return false;
+    }
     let Some(url) = Companion::Registry.url(call) else {
         return false;
     };
     let registry = Registry::new(call.client().runtime(), url);
-    registry.versions(&format!("{topic}-value")).await.is_ok()
+    registry.versions(&format!("{topic}-{part}")).await.is_ok()
 }
 
 fn error_of(error: ProduceError) -> Error {

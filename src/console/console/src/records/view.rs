@@ -180,7 +180,16 @@ fn data_json(data: &Option<Data<'_>>, bytes_max: usize) -> Json {
     if let Shown::Chosen { decoding, .. } = data.shown {
         json["decoder"] = decoding.into();
     }
-    if let Some(text) = data.text_with_dates() {
+
+    let with_dates = data.text_with_dates();
+    let nested = data.nested(with_dates.as_deref().unwrap_or(data.text()));
+    if let Some(payload) = &nested.payload {
+        json["payload"] = cut(payload, bytes_max).into();
+    }
+    if let Some((op, row)) = &nested.change {
+        json["change"] = json!({ "op": cut(op, bytes_max), "row": cut(row, bytes_max) });
+    }
+    if let Some(text) = with_dates {
         json["text_with_dates"] = cut(&text, bytes_max).into();
         if text.len() > bytes_max {
             json["is_cut"] = true.into();

@@ -1,9 +1,11 @@
 //! Binds arithmetic, comparisons and the other predicates.
 
+use milena_text::date::Moment;
+
 use super::coerce::arithmetic_type;
 use super::{Binder, Result, Typed, boolean, common_type};
 use crate::ast::{Arithmetic, Comparison, Expr, ExprKind, TimeUnit};
-use crate::eval::cast::to_number;
+use crate::eval::cast::{cast, to_number};
 use crate::eval::compare::holds_untyped;
 use crate::eval::like::Like;
 use crate::eval::{Kernel, Node, Nulls, arithmetic, kernel};
@@ -29,6 +31,21 @@ fn arithmetic_kernel(op: Arithmetic, ty: &SqlType) -> Kernel {
         }
         _ => kernel(move |args| arithmetic::dynamic(op, args.get(0), args.get(1))),
     }
+}
+
+/// A string as a TIME or TIMESTAMP with all its digits.
+fn exact_time(literal: &Value, ty: &SqlType, at: Position) -> Option<Typed> {
+    let text = literal.as_str()?.trim();
+    let moment = match ty {
+        SqlType::Time => Moment::parse_time(text)?,
+        SqlType::Timestamp => Moment::parse_timestamp(text)?,
+        _ => return None,
+    };
+    Some(Typed::new(
+        Node::Constant(Value::Moment(moment)),
+        ty.clone(),
+        at,
+    ))
 }
 
 impl Binder<'_> {
@@ -197,8 +214,8 @@ impl Binder<'_> {
         right: &Expr,
         at: Position,
     ) -> Result<Typed> {
-        let left = self.bind(left)?;
-        let right = self.bind(right)?;
+        let left = self.side(left)?;
+        let right = self.side(right)?;
         Ok(boolean(self.compare(op, left, right, at)?, at))
     }
 
@@ -208,8 +225,39 @@ impl Binder<'_> {
         left: &Typed,
         right: &Expr,
     ) -> Result<Node> {
-        let bound = self.bind(right)?;
+        let bound = self.side(right)?;
         self.compare(op, left.clone(), bound, right.at)
+    }
+
+    /// Binds a side of a comparison. There, the literal of a time keeps all its digits.
+    fn side(&mut self, expr: &Expr) -> Result<Typed> {
+        if let ExprKind::Cast { value, ty } = &expr.kind
+            && let ExprKind::Literal(literal) = &value.kind
+            && let Some(exact) = exact_time(literal, ty, expr.at)
+        {
+            return Ok(exact);
+        }
+        self.bind(expr)
+    }
+
+    /// Reads a string that is compared with a date or a time of the type `ty`.
+    fn compared_time(&mut self, text: Typed, ty: &SqlType) -> Result<Typed> {
+        let at = text.at;
+        if let Some(literal) = text.constant() {
+            return match exact_time(literal, ty, at) {
+                Some(exact) => Ok(exact),
+                None => self.coerce(text, ty),
+            };
+        }
+
+        let target = ty.clone();
+        let read = kernel(move |args| {
+            let time = cast(args.get(0), &SqlType::String, &target);
+            time.inspect_err(|error| args.env.warn(|| error.clone()))
+        });
+        Ok(self
+            .apply(read, vec![text], Nulls::Propagate, ty.clone(), at)
+            .or_null())
     }
 
     fn compare(&mut self, op: Comparison, left: Typed, right: Typed, at: Position) -> Result<Node> {
@@ -242,8 +290,9 @@ impl Binder<'_> {
             }
             // Without a schema, both sides may turn out to be strings that hold numbers.
             Some(SqlType::Any) if !is_equality && !left.ty.is_number() && !right.ty.is_number() => {
-                let compare =
-                    kernel(move |args| Ok(holds_untyped(op, args.get(0), args.get(1)).into()));
+                let compare = kernel(move |args| {
+                    Ok(holds_untyped(op, args.get(0), args.get(1), args.env).into())
+                });
                 let sides = vec![left, right];
                 let call = self.apply(compare, sides, Nulls::Accept, SqlType::Boolean, at);
                 return Ok(call.node);
@@ -272,11 +321,15 @@ impl Binder<'_> {
         match (&side.ty, &other.ty) {
             (SqlType::String | SqlType::Date | SqlType::Timestamp, _) if other.is_millis => {
                 let at = side.at;
-                let time = self.coerce(side, &SqlType::Timestamp)?;
+                let time = if side.ty == SqlType::String {
+                    self.compared_time(side, &SqlType::Timestamp)?
+                } else {
+                    self.coerce(side, &SqlType::Timestamp)?
+                };
                 let millis = kernel(|args| Ok(args.int(0).into()));
                 Ok(self.apply(millis, vec![time], Nulls::Propagate, SqlType::BigInt, at))
             }
-            (SqlType::String, ty) if ty.is_time() => self.coerce(side, ty),
+            (SqlType::String, ty) if ty.is_time() => self.compared_time(side, ty),
             (SqlType::Date, SqlType::Timestamp) => self.coerce(side, &SqlType::Timestamp),
             (SqlType::Decimal { .. }, SqlType::Double) => self.coerce(side, &SqlType::Double),
             // It gives the same answers, without arithmetic on long numbers for each row.
@@ -313,17 +366,19 @@ impl Binder<'_> {
 
         self.sharing(value, |binder, value| {
             let mut items = vec![value.clone()];
-            for item in binder.all(list)? {
+            for item in list {
+                let item = binder.side(item)?;
                 items.push(binder.adapt(item, value)?);
             }
             let (mut items, ty) = binder.unify(items, true)?;
             let value = items.remove(0);
 
-            // A list of constants of one known type becomes a set; any other, a chain of `OR`.
+            // A list of constants of one known type becomes a set; any other, a chain of `OR`. Times
+            // need the chain, since their precisions may differ.
             let constants: Option<Vec<_>> =
                 items.iter().map(|item| item.constant().cloned()).collect();
             if let Some(constants) = constants
-                && ty != SqlType::Any
+                && !matches!(ty, SqlType::Any | SqlType::Time | SqlType::Timestamp)
             {
                 let set = constants
                     .into_iter()

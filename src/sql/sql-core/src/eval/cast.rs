@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use base64::Engine;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
-use milena_text::date::iso;
+use milena_text::date::{Moment, iso};
 use milena_text::float::parse_float;
 
 use super::Outcome;
@@ -156,6 +156,15 @@ fn scalar(value: &Value, to: &SqlType) -> Option<Value> {
             Value::Date(millis.div_euclid(DAY).try_into().ok()?)
         }
         (Value::Timestamp(millis), SqlType::Time) => Value::Time(millis.rem_euclid(DAY) as i32),
+        (Value::Moment(moment), SqlType::Date) if !moment.is_time_of_day => {
+            scalar(&Value::Timestamp(moment.millis), to)?
+        }
+        (Value::Moment(moment), SqlType::Time) if !moment.is_time_of_day => Value::Moment(Moment {
+            millis: moment.millis.rem_euclid(DAY),
+            is_time_of_day: true,
+            is_utc: false,
+            ..*moment
+        }),
         // JSON holds times as numbers.
         (Value::Int(_) | Value::BigInt(_), SqlType::Timestamp) => Value::Timestamp(value.as_i64()?),
         (Value::Int(_) | Value::BigInt(_), SqlType::Date) => {

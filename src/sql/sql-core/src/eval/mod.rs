@@ -33,6 +33,7 @@ pub struct Env {
     pub offset: i64,
     random: RefCell<SplitMix64>,
     stop: Option<Stop>,
+    warning: RefCell<Option<EvalError>>,
 }
 
 impl Env {
@@ -43,6 +44,7 @@ impl Env {
             offset: 0,
             random: RefCell::new(SplitMix64::new(mix_bits(seed))),
             stop: None,
+            warning: RefCell::default(),
         }
     }
 
@@ -57,6 +59,18 @@ impl Env {
     #[must_use]
     pub fn fork(&self) -> Self {
         Self::new(self.now_ms, self.random()).stopped_by(self.stop.clone())
+    }
+
+    /// The first comparison since the last call that could not be made. Its expression had a
+    /// result all the same: values that do not compare are different, and have no order.
+    #[inline]
+    pub fn take_warning(&self) -> Option<EvalError> {
+        self.warning.take()
+    }
+
+    #[cold]
+    pub(crate) fn warn(&self, warning: impl FnOnce() -> EvalError) {
+        self.warning.borrow_mut().get_or_insert_with(warning);
     }
 
     #[inline]
@@ -120,6 +134,7 @@ impl<'a> Args<'a> {
         match self.get(index) {
             Value::Date(number) | Value::Time(number) => i64::from(*number),
             Value::Timestamp(millis) => *millis,
+            Value::Moment(moment) => moment.millis,
             other => other.as_i64().unwrap_or(0),
         }
     }

@@ -151,7 +151,7 @@ impl Node {
             Self::Compare(op, sides) => {
                 let left = sides[0].eval(row, frame)?;
                 let right = sides[1].eval(row, frame)?;
-                holds(*op, &left, &right).into()
+                holds(*op, &left, &right, frame.env).into()
             }
             Self::And(parts) => first_deciding(false, parts, row, frame)?.into(),
             Self::Or(parts) => first_deciding(true, parts, row, frame)?.into(),

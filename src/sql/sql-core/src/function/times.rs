@@ -3,7 +3,7 @@
 use super::call::{Call, Prepared};
 use crate::eval::{Args, Kernel, Outcome, kernel};
 use crate::time::{DAY, Leniency, Unit, Zone, parse_zone};
-use crate::{EvalError, SqlError, TimePattern, Value};
+use crate::{EvalError, SqlError, SqlType, TimePattern, Value};
 
 catalogue! { "DATE / TIME":
     CONVERT_TZ ["(TIMESTAMP, STRING, STRING) -> TIMESTAMP"]
@@ -115,7 +115,9 @@ fn shift(args: &Args<'_>, direction: i64) -> Outcome {
 
     match args.get(2) {
         Value::Date(_) => date((time * DAY).saturating_add(millis) / DAY),
-        Value::Time(_) => Ok(Value::Time((time + millis % DAY).rem_euclid(DAY) as i32)),
+        value if value.own_type() == SqlType::Time => {
+            Ok(Value::Time((time + millis % DAY).rem_euclid(DAY) as i32))
+        }
         _ => time
             .checked_add(millis)
             .map(Value::Timestamp)

@@ -2,6 +2,7 @@
 //! change.
 
 use bytes::Bytes;
+use milena_text::date::Moment;
 
 use super::order::ABOVE_I64;
 use super::{Decimal, MAX_VALUE_DEPTH, Value};
@@ -21,6 +22,8 @@ const TIMESTAMP: u8 = 11;
 const ARRAY: u8 = 12;
 const MAP: u8 = 13;
 const STRUCT: u8 = 14;
+/// No persistent query has such values, so this tag stays in memory.
+const MOMENT: u8 = 15;
 
 /// Appends a zigzag varint.
 fn put_number(out: &mut Vec<u8>, number: i64) {
@@ -88,6 +91,20 @@ impl Value {
                     .unwrap_or_else(|| number.normalized().into())
                     .encode(out);
             }
+            Self::Moment(moment) if moment.nanos == 0 => {
+                let tag = if moment.is_time_of_day {
+                    TIME
+                } else {
+                    TIMESTAMP
+                };
+                put(out, tag, moment.millis);
+            }
+            Self::Moment(moment) => Self::Moment(Moment {
+                places: 9,
+                is_utc: false,
+                ..*moment
+            })
+            .encode(out),
             _ => self.encode_with(out, Self::encode_key),
         }
     }
@@ -111,6 +128,15 @@ impl Value {
             Self::Date(days) => put(out, DATE, i64::from(*days)),
             Self::Time(millis) => put(out, TIME, i64::from(*millis)),
             Self::Timestamp(millis) => put(out, TIMESTAMP, *millis),
+            Self::Moment(moment) => {
+                put(out, MOMENT, moment.millis);
+                put_number(out, moment.nanos.into());
+                out.extend([
+                    moment.is_time_of_day.into(),
+                    moment.places,
+                    moment.is_utc.into(),
+                ]);
+            }
             Self::Array(elements) => {
                 put(out, ARRAY, elements.len() as i64);
                 for element in elements.iter() {
@@ -166,6 +192,13 @@ impl Value {
             DATE => Self::Date(small(input)?),
             TIME => Self::Time(small(input)?),
             TIMESTAMP => Self::Timestamp(number(input)?),
+            MOMENT => Self::Moment(Moment {
+                millis: number(input)?,
+                nanos: number(input)?.try_into().ok()?,
+                is_time_of_day: *input.split_off_first()? != 0,
+                places: *input.split_off_first()?,
+                is_utc: *input.split_off_first()? != 0,
+            }),
             ARRAY => Self::array(list(input)?),
             STRUCT => Self::structure(list(input)?),
             MAP => {

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use milena_text::date::Moment;
 pub use milena_text::decimal::{Decimal, Rounding};
 pub(crate) use text::to_json;
 pub(crate) use untyped::{Order, order_of};
@@ -54,6 +55,9 @@ pub enum Value {
     Time(i32),
     /// TIMESTAMP: milliseconds since 1970-01-01T00:00Z.
     Timestamp(i64),
+    /// TIME or TIMESTAMP with all the digits that a database gave it. Only a topic without a
+    /// definition has such columns. Functions read its milliseconds.
+    Moment(Moment),
     /// ARRAY
     Array(Arc<Vec<Value>>),
     /// MAP, in the order of its keys.
@@ -116,6 +120,16 @@ impl Value {
             Self::BigInt(number) => Some(*number as f64),
             Self::Double(number) => Some(*number),
             Self::Decimal(number) => Some(number.to_f64()),
+            _ => None,
+        }
+    }
+
+    /// The milliseconds of a TIME or TIMESTAMP, and the nanoseconds beyond them.
+    pub(crate) fn as_time(&self) -> Option<(i64, u32)> {
+        match self {
+            Self::Time(millis) => Some((i64::from(*millis), 0)),
+            Self::Timestamp(millis) => Some((*millis, 0)),
+            Self::Moment(moment) => Some((moment.millis, moment.nanos)),
             _ => None,
         }
     }
@@ -193,7 +207,8 @@ impl Value {
             Self::Bytes(_) => SqlType::Bytes,
             Self::Date(_) => SqlType::Date,
             Self::Time(_) => SqlType::Time,
-            Self::Timestamp(_) => SqlType::Timestamp,
+            Self::Moment(moment) if moment.is_time_of_day => SqlType::Time,
+            Self::Timestamp(_) | Self::Moment(_) => SqlType::Timestamp,
             Self::Array(_) => SqlType::array(SqlType::Any),
             Self::Map(_) => SqlType::map(SqlType::Any, SqlType::Any),
             Self::Struct(fields) => SqlType::structure(

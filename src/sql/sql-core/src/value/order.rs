@@ -42,7 +42,8 @@ impl Value {
             Self::Bytes(_) => 3,
             Self::Date(_) => 4,
             Self::Time(_) => 5,
-            Self::Timestamp(_) => 6,
+            Self::Moment(moment) if moment.is_time_of_day => 5,
+            Self::Timestamp(_) | Self::Moment(_) => 6,
             Self::Array(_) => 7,
             Self::Map(_) => 8,
             Self::Struct(_) => 9,
@@ -84,7 +85,7 @@ impl Ord for Value {
             (Array(a), Array(b)) => a.cmp(b),
             (Map(a), Map(b)) => a.cmp(b),
             (Struct(a), Struct(b)) => a.cmp(b),
-            (a, b) => a.rank().cmp(&b.rank()),
+            (a, b) => (a.rank(), a.as_time()).cmp(&(b.rank(), b.as_time())),
         }
     }
 }

@@ -34,6 +34,7 @@ fn write_text(out: &mut dyn Write, value: &Value, ty: &SqlType) -> fmt::Result {
         Value::Date(days) => out.write_str(&iso::format_date(i64::from(*days))),
         Value::Time(millis) => out.write_str(&iso::format_short_time(i64::from(*millis))),
         Value::Timestamp(millis) => out.write_str(&iso::format_timestamp(*millis)),
+        Value::Moment(moment) => write!(out, "{moment}"),
         Value::Array(elements) => {
             out.write_str("[")?;
             for (index, element) in elements.iter().enumerate() {
@@ -115,7 +116,8 @@ fn write_json(out: &mut String, value: &Value, ty: &SqlType) {
         | Value::Bytes(_)
         | Value::Date(_)
         | Value::Time(_)
-        | Value::Timestamp(_) => {
+        | Value::Timestamp(_)
+        | Value::Moment(_) => {
             push_string(&value.to_string(), Escapes::Required, out);
         }
         _ => out.push_str(&value.to_string()),

@@ -256,6 +256,7 @@ pub fn declared(create: &CreateSource, text: &str, properties: &Properties) -> R
         is_read_only: create.read_only,
         is_topic: false,
         whole_value: None,
+        has_layers: false,
         statement: text.to_owned(),
     })
 }
@@ -305,6 +306,7 @@ pub fn derived(
         is_read_only: false,
         is_topic: false,
         whole_value: None,
+        has_layers: false,
         statement: text.to_owned(),
     };
     source.check()?;

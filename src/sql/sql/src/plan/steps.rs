@@ -12,10 +12,12 @@ const COMPUTED_BYTES_MAX: usize = 64 << 20;
 impl Problems {
     #[inline]
     pub fn eval(&self, expr: &BoundExpr, row: &[Value], env: &Env) -> Value {
-        expr.eval(row, env).unwrap_or_else(|error| {
+        let value = expr.eval(row, env).unwrap_or_else(|error| {
             self.report_row(row, error);
             Value::Null
-        })
+        });
+        self.report_warning(row, env);
+        value
     }
 
     pub fn eval_all(&self, exprs: &[BoundExpr], row: &[Value], env: &Env) -> Row {
@@ -28,10 +30,19 @@ impl Problems {
         let Some(condition) = condition else {
             return true;
         };
-        condition.test(row, env).unwrap_or_else(|error| {
+        let passes = condition.test(row, env).unwrap_or_else(|error| {
             self.report_row(row, error);
             false
-        })
+        });
+        self.report_warning(row, env);
+        passes
+    }
+
+    #[inline]
+    fn report_warning(&self, row: &[Value], env: &Env) {
+        if let Some(warning) = env.take_warning() {
+            self.report_row(row, warning);
+        }
     }
 }
 
@@ -49,6 +60,7 @@ impl Plan {
                 .inspect_err(|error| problems.report_row(&row, error))
                 .unwrap_or_default()
         }));
+        problems.report_warning(&row, env);
 
         let count = results.iter().map(Vec::len).max().unwrap_or(0);
         (0..count).map(move |index| {
@@ -100,6 +112,7 @@ impl Grouping {
                 problems.report_row(row, error);
             }
         }
+        problems.report_warning(row, env);
     }
 
     pub fn undo(&self, state: &mut [Value], row: &[Value], env: &Env, problems: &Problems) {

@@ -96,9 +96,13 @@ impl Evaluator {
             return true;
         };
 
-        filter.test(&self.row, &self.env).unwrap_or_else(|error| {
+        let passes = filter.test(&self.row, &self.env).unwrap_or_else(|error| {
             part.push_problem(self.problems.about_row(&self.row, error));
             false
-        })
+        });
+        if let Some(warning) = self.env.take_warning() {
+            part.push_problem(self.problems.about_row(&self.row, warning));
+        }
+        passes
     }
 }

@@ -6,8 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use milena_client::Record;
 use milena_schema::{Form, Schema, SchemaId};
 use milena_sql_core::{SqlType, common_type};
-use milena_sql_formats::json_read::Parser;
-use milena_sql_formats::{Format, NameCase, infer, schema_id};
+use milena_sql_formats::{
+    Content, Format, Layer, Layouts, NameCase, Typing, infer, schema_columns, schema_id,
+};
 
 use crate::error::{Error, Result};
 use crate::services::Services;
@@ -22,9 +23,17 @@ pub struct Sampled {
     /// That of the newest schema, or JSON if there is none. `None` if most values have no fields.
     pub format: Format,
     pub fields: Vec<(String, SqlType)>,
+    /// The fields of [`Layer::Payload`].
+    pub payload: Vec<(String, SqlType)>,
+    /// The fields of [`Layer::Row`].
+    pub row: Vec<(String, SqlType)>,
 }
 
-pub async fn sampled_fields(services: &dyn Services, sample: &[Record]) -> Result<Sampled> {
+pub async fn sampled_fields(
+    services: &dyn Services,
+    sample: &[Record],
+    typing: Typing,
+) -> Result<Sampled> {
     let mut plain = Vec::new();
     let mut by_schema = BTreeMap::<SchemaId, Vec<_>>::new();
     for record in sample {
@@ -41,7 +50,11 @@ pub async fn sampled_fields(services: &dyn Services, sample: &[Record]) -> Resul
     let with_id: usize = by_schema.values().map(Vec::len).sum();
     let needs_registry = with_id > plain.len();
 
-    let mut columns = Columns::default();
+    let mut columns = Layers {
+        typing,
+        layouts: Layouts::cached(),
+        columns: Default::default(),
+    };
     let mut format = None;
     let mut with_fields = 0;
     let mut first_error = None;
@@ -73,20 +86,32 @@ pub async fn sampled_fields(services: &dyn Services, sample: &[Record]) -> Resul
         return Err(error);
     }
 
+    let mut last_schema = Vec::new();
     for value in &plain {
-        with_fields += usize::from(columns.add_json(value));
+        let content = Content::plain(*value, &columns.layouts);
+        let is_repeated = content.own_schema() == Some(&last_schema[..]);
+        with_fields += usize::from(is_repeated || columns.add(&content));
+        content
+            .own_schema()
+            .unwrap_or_default()
+            .clone_into(&mut last_schema);
     }
     let most_lack_fields = with_fields * 2 < with_id + plain.len();
     if most_lack_fields {
         return Ok(Sampled {
             format: Format::None,
             fields: Vec::new(),
+            payload: Vec::new(),
+            row: Vec::new(),
         });
     }
 
+    let [fields, payload, row] = columns.columns.map(|columns| columns.fields);
     Ok(Sampled {
         format: format.unwrap_or(Format::Json),
-        fields: columns.fields,
+        fields,
+        payload,
+        row,
     })
 }
 
@@ -108,15 +133,14 @@ pub fn missing_from(source: &Source, schema: &Schema) -> Vec<String> {
         .collect()
 }
 
-/// The fields of several kinds of records, in the order in which they first occur.
-#[derive(Default)]
-struct Columns {
-    fields: Vec<(String, SqlType)>,
-    /// The places in `fields`, by the name in upper case.
-    places: BTreeMap<String, Vec<usize>>,
+/// The fields of each [`Layer`].
+struct Layers {
+    typing: Typing,
+    layouts: Layouts,
+    columns: [Columns; 3],
 }
 
-impl Columns {
+impl Layers {
     /// Adds the fields of values that were written with `schema`. Returns how many of the values
     /// have fields.
     fn add_records(&mut self, schema: &Schema, payloads: &[impl AsRef<[u8]>]) -> usize {
@@ -133,14 +157,8 @@ impl Columns {
 
         let mut with_fields = 0;
         for (message, payloads) in by_message {
-            if let Ok(SqlType::Struct(fields)) =
-                infer(schema, message.as_deref(), NameCase::AsInSchema)
-            {
-                self.add(
-                    fields
-                        .iter()
-                        .map(|field| (field.name.clone(), field.ty.clone())),
-                );
+            if let Some(columns) = schema_columns(schema, message.as_deref(), self.typing) {
+                self.add_columns(&columns);
                 with_fields += payloads.len();
                 continue;
             }
@@ -148,31 +166,45 @@ impl Columns {
             // A recursive schema, or a union of record types, gives no columns. Its values show
             // their fields.
             for payload in payloads {
-                let Ok(decoded) = schema.decode_as(payload, Form::Columns) else {
-                    continue;
-                };
-                with_fields += usize::from(self.add_json(decoded.json.as_bytes()));
+                let content =
+                    Content::with_schema(schema, payload.into(), Form::Columns, &self.layouts);
+                with_fields += usize::from(content.is_ok_and(|content| self.add(&content)));
             }
         }
         with_fields
     }
 
-    /// Adds the fields of a JSON object. Returns whether `value` is one.
-    fn add_json(&mut self, value: &[u8]) -> bool {
-        let mut names = Vec::new();
-        let parsed = Parser::new(value).object(|parser, name| {
-            if names.len() < COLUMNS_MAX {
-                names.push(String::from_utf8_lossy(name).into_owned());
-            }
-            parser.skip()
-        });
-
-        if parsed.is_ok() {
-            self.add(names.into_iter().map(|name| (name, SqlType::Any)));
-        }
-        parsed.is_ok()
+    /// Adds the fields of an object. Returns whether `content` is one.
+    fn add(&mut self, content: &Content<'_>) -> bool {
+        let Some(columns) = content
+            .typed_columns(self.typing)
+            .or_else(|| content.untyped_columns())
+        else {
+            return false;
+        };
+        self.add_columns(&columns);
+        true
     }
 
+    fn add_columns(&mut self, columns: &[(Layer, String, SqlType)]) {
+        for of_layer in columns.chunk_by(|left, right| left.0 == right.0) {
+            let (layer, ..) = of_layer[0];
+            let fields = of_layer.iter().take(COLUMNS_MAX);
+            self.columns[layer as usize]
+                .add(fields.map(|(_, name, ty)| (name.clone(), ty.clone())));
+        }
+    }
+}
+
+/// The fields of several kinds of records, in the order in which they first occur.
+#[derive(Default)]
+struct Columns {
+    fields: Vec<(String, SqlType)>,
+    /// The places in `fields`, by the name in upper case.
+    places: BTreeMap<String, Vec<usize>>,
+}
+
+impl Columns {
     /// Adds the fields of one record. Names that differ in case are one column, unless a record has
     /// both.
     fn add(&mut self, fields: impl Iterator<Item = (String, SqlType)>) {

@@ -40,6 +40,7 @@ pub use scanner::Scanner;
 pub use tables::Tables;
 pub use tasks::Tasks;
 
+pub use self::topic::Star;
 use crate::catalogue::{Catalogue, inputs};
 use crate::cluster::Cluster;
 use crate::error::{Result, refuse};
@@ -113,6 +114,7 @@ pub struct Run<'a> {
     pub catalogue: &'a Arc<Catalogue>,
     pub properties: &'a Properties,
     pub limits: Limits,
+    pub star: Star,
     pub tables: Option<&'a Arc<Tables>>,
     pub events: &'a mpsc::Sender<Event>,
 }
@@ -123,6 +125,7 @@ pub async fn plan(
     cluster: &Cluster,
     catalogue: &Catalogue,
     query: &Query,
+    star: Star,
 ) -> Result<(Plan, Vec<usize>)> {
     let purpose = if query.emit.is_some() {
         Purpose::Push
@@ -154,11 +157,7 @@ pub async fn plan(
         .await?;
 
     let sample = read::sample(&cluster.client, &topic).await?;
-    let (source, unsampled) = topic::define(cluster, topic, &sample, query).await?;
-    Ok((
-        Plan::new(query, vec![Arc::new(source)], purpose)?,
-        unsampled,
-    ))
+    topic::plan(cluster, topic, &sample, query, purpose, star).await
 }
 
 impl Run<'_> {
@@ -188,13 +187,14 @@ impl Run<'_> {
                 self.while_allowed(&needs, printing).await
             }
             Statement::Query(query) if query.emit.is_some() => {
-                let (plan, _) = plan(self.cluster, self.catalogue, query).await?;
+                let (plan, _) = plan(self.cluster, self.catalogue, query, self.star).await?;
                 let plan = Arc::new(plan);
                 self.while_allowed(&permissions::of_plan(&plan), self.push(plan))
                     .await
             }
             Statement::Query(query) => {
-                let (plan, unsampled) = plan(self.cluster, self.catalogue, query).await?;
+                let (plan, unsampled) =
+                    plan(self.cluster, self.catalogue, query, self.star).await?;
                 let needs = permissions::of_plan(&plan);
                 self.while_allowed(&needs, self.scan(query, Arc::new(plan), unsampled))
                     .await

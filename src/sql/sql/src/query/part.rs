@@ -154,6 +154,9 @@ impl Part {
             };
             self.inputs.push(input);
         }
+        if let Some(warning) = env.take_warning() {
+            self.push_problem(problems.about_row(row, warning));
+        }
 
         let number = |slot: usize| row[slot].as_i64().unwrap_or(0);
         self.push(Action::Group(GroupInput {

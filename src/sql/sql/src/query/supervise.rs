@@ -46,10 +46,12 @@ impl Run<'_> {
         let catalogue = self.catalogue.clone();
         let properties = self.properties.clone();
         let limits = self.limits;
+        let star = self.star;
         let tables = self.tables.cloned();
         let statement = statement.clone();
         let query = async move {
             let run = Run {
+                star,
                 cluster: &cluster,
                 catalogue: &catalogue,
                 properties: &properties,

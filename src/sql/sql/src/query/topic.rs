@@ -1,13 +1,16 @@
 //! The columns of a topic that no statement has defined, from a sample of its records.
 
+use std::sync::Arc;
+
 use milena_client::{Record, TopicName};
-use milena_sql_core::ast::{ColumnRole, Name, Query, SelectItem, SourceKind};
+use milena_sql_core::ast::{ColumnRole, Expr, ExprKind, Name, Query, SelectItem, SourceKind};
 use milena_sql_core::{SqlError, SqlType, closest};
-use milena_sql_formats::{Encoding, Format};
+use milena_sql_formats::{Encoding, Format, Typing};
 
 use super::fields::{Sampled, sampled_fields};
 use crate::catalogue::{Catalogue, inputs};
 use crate::error::{Result, refuse};
+use crate::plan::{Plan, Purpose};
 use crate::services::Services;
 use crate::source::{PSEUDO_COLUMNS, Source, SourceColumn, slot};
 
@@ -77,9 +80,13 @@ fn names_in(query: &Query) -> Vec<&Name> {
     let mut names = Vec::new();
     let mut aliases = Vec::new();
     for item in &query.select {
-        if let SelectItem::Expr { expr, alias } = item {
-            names.extend(expr.columns());
-            aliases.extend(alias);
+        match item {
+            SelectItem::Expr { expr, alias } => {
+                names.extend(expr.columns());
+                aliases.extend(alias);
+            }
+            SelectItem::Fields(base) => names.extend(base.columns()),
+            SelectItem::All { .. } => {}
         }
     }
 
@@ -115,15 +122,105 @@ fn has_number_keys(sample: &[Record]) -> bool {
     keys.peek().is_some() && keys.all(|key| key.len() == 8 && matches!(key[0], 0..32 | 255))
 }
 
-/// The topic as a stream, and the slots of the fields that the query names although the sample
-/// lacks them.
-pub async fn define(
+/// What a lone `*` selects from records that nest their rows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Star {
+    /// The outermost fields, which programs rely on.
+    Fields,
+    /// The row, which people want to see.
+    Row,
+}
+
+/// Plans a query of a topic. It also returns the slots of the fields that the query names although
+/// the sample lacks them.
+pub async fn plan(
     services: &dyn Services,
     topic: TopicName,
     sample: &[Record],
     query: &Query,
+    purpose: Purpose,
+    star: Star,
+) -> Result<(Plan, Vec<usize>)> {
+    let plan_with = |sampled: Sampled| -> Result<(Plan, Vec<usize>)> {
+        let of_rows = selecting_rows(query, &sampled).filter(|_| star == Star::Row);
+        let query = of_rows.as_ref().unwrap_or(query);
+        let (source, unsampled) = define(topic.clone(), sample, sampled, query)?;
+        Ok((
+            Plan::new(query, vec![Arc::new(source)], purpose)?,
+            unsampled,
+        ))
+    };
+
+    let error = match plan_with(sampled_fields(services, sample, Typing::Logical).await?) {
+        Ok(planned) => return Ok(planned),
+        Err(error) => error,
+    };
+
+    // In ksqlDB the times of Debezium are numbers, so its users write `created / 1000`.
+    plan_with(sampled_fields(services, sample, Typing::Stored).await?).or(Err(error))
+}
+
+/// `query` with the fields of the nested row in place of its lone `*`.
+fn selecting_rows(query: &Query, sampled: &Sampled) -> Option<Query> {
+    let has_position = query
+        .order_by
+        .iter()
+        .any(|sort| matches!(sort.expr.kind, ExprKind::Literal(_)));
+    if has_position || !matches!(query.select[..], [SelectItem::All { .. }]) {
+        return None;
+    }
+
+    let mut outer = Vec::from_iter(&sampled.fields);
+    let mut exprs = Vec::new();
+    let (holder, fields) = if !sampled.row.is_empty() {
+        outer.extend(&sampled.payload);
+        exprs.push(Expr::column(None, "op"));
+        ("after", &sampled.row)
+    } else if !sampled.payload.is_empty() {
+        ("payload", &sampled.payload)
+    } else {
+        return None;
+    };
+
+    for (name, _) in fields {
+        let is_hidden = is_pseudo(name)
+            || outer
+                .iter()
+                .any(|(outer, _)| outer.eq_ignore_ascii_case(name));
+        if is_hidden {
+            let kind = ExprKind::Field {
+                base: Expr::column(None, holder).into(),
+                field: Name::exact(name),
+            };
+            exprs.push(Expr { kind, at: query.at });
+        } else {
+            exprs.push(Expr::column(None, name));
+        }
+    }
+
+    let select = exprs
+        .into_iter()
+        .map(|expr| SelectItem::Expr { expr, alias: None });
+    Some(Query {
+        select: select.collect(),
+        ..query.clone()
+    })
+}
+
+/// The topic as a stream, and the slots of the fields that the sample lacks.
+fn define(
+    topic: TopicName,
+    sample: &[Record],
+    sampled: Sampled,
+    query: &Query,
 ) -> Result<(Source, Vec<usize>)> {
-    let Sampled { format, mut fields } = sampled_fields(services, sample).await?;
+    let Sampled {
+        format,
+        mut fields,
+        payload,
+        row,
+    } = sampled;
+    let has_layers = sample.is_empty() || !payload.is_empty() || !row.is_empty();
     fields.retain(|(name, _)| !is_pseudo(name));
 
     let names = names_in(query);
@@ -155,8 +252,20 @@ pub async fn define(
             continue;
         }
 
+        // A field of an inner layer is a column only if the query names it.
+        let is_meant = |field: &&(String, SqlType)| field.0.eq_ignore_ascii_case(&name.written);
+        if let Some(layer) = [&payload, &row]
+            .into_iter()
+            .find(|layer| layer.iter().any(|field| is_meant(&field)))
+        {
+            fields.extend(layer.iter().filter(is_meant).cloned());
+            continue;
+        }
+
         let sampled = fields[..sampled_count]
             .iter()
+            .chain(&payload)
+            .chain(&row)
             .map(|(field, _)| field.as_str());
         if !name.quoted
             && let Some(meant) = closest(&name.written, sampled)
@@ -204,6 +313,7 @@ pub async fn define(
         is_read_only: true,
         is_topic: true,
         whole_value,
+        has_layers,
         statement: String::new(),
     };
     Ok((source, unsampled))

@@ -20,7 +20,7 @@ use milena_streams::{StreamRecord, StreamsConfig};
 use crate::catalogue::{Catalogue, command_id, define};
 use crate::error::{Error, Result, refuse};
 use crate::insert;
-use crate::plan::{Plan, Problems, Purpose, Raw, Row, RowReader, Surroundings};
+use crate::plan::{Problems, Purpose, Raw, Row, RowReader, Surroundings};
 use crate::prepare::{prepare, row_writer};
 use crate::query::{Scanner, cells, topic};
 use crate::services::learn_schema;
@@ -234,8 +234,15 @@ impl Sandbox {
             let topics = BTreeSet::from_iter(self.records.iter().map(|(topic, _)| topic));
             let topic = topic::find(&query.from.name, topics.iter().copied(), &self.catalogue)?;
             let sample = Vec::from_iter(records_of(topic.clone()).cloned());
-            let (source, _) = run_now(topic::define(services, topic, &sample, query))?;
-            Plan::new(query, vec![Arc::new(source)], Purpose::Scan)?
+            let (plan, _) = run_now(topic::plan(
+                services,
+                topic,
+                &sample,
+                query,
+                Purpose::Scan,
+                topic::Star::Fields,
+            ))?;
+            plan
         };
         let plan = Arc::new(plan);
         let mut scanner = Scanner::new(

@@ -15,6 +15,7 @@ use crate::cluster::Cluster;
 use crate::error::{Result, refuse};
 use crate::plan::{Plan, Target, topology};
 use crate::prepare::rehearse;
+use crate::query::Star;
 use crate::services::Services;
 use crate::settings::{Session, is_internal};
 use crate::source::{Source, SourceColumn, kind_name};
@@ -488,7 +489,7 @@ impl Server {
     ) -> Result<Json> {
         let description = match &parsed.statement {
             Statement::Query(query) => {
-                let (plan, _) = crate::query::plan(cluster, catalogue, query).await?;
+                let (plan, _) = crate::query::plan(cluster, catalogue, query, Star::Fields).await?;
                 self.plan_description(&Arc::new(plan), "query", &parsed.text)?
             }
             _ => {

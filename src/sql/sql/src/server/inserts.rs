@@ -30,11 +30,18 @@ struct Inserts {
     /// The number of the next row.
     sequence: u64,
     has_failed: bool,
+    /// Whether the acknowledgements form one JSON array, and not lines.
+    is_array: bool,
 }
 
 impl Server {
     /// With HTTP/2, rows are acknowledged while further ones arrive.
-    pub(super) async fn inserts(&self, request: &Request, caller: Caller) -> Result<Response> {
+    pub(super) async fn inserts(
+        &self,
+        request: &Request,
+        caller: Caller,
+        is_array: bool,
+    ) -> Result<Response> {
         let body = request.body().trim_ascii_start();
         let line_end = body.iter().position(|&byte| byte == b'\n');
         let (first, rows) = body.split_at(line_end.unwrap_or(body.len()));
@@ -61,15 +68,26 @@ impl Server {
             writer,
             sequence: 0,
             has_failed: false,
-        };
-        let acks = inserts.write(rows).await;
-        let Some(more) = MoreLines::take(request) else {
-            return Ok(response(StatusCode::OK, MEDIA_TYPE, acks));
+            is_array,
         };
 
-        let (response, body) = streamed(&self.runtime, MEDIA_TYPE);
-        self.runtime
-            .spawn(Lane::Data, "sql inserts", inserts.follow(acks, more, body));
+        let (media_type, opening, closing) = if is_array {
+            ("application/json", "[", "]")
+        } else {
+            (MEDIA_TYPE, "", "")
+        };
+        let acks = opening.to_owned() + &inserts.write(rows).await;
+        let Some(more) = MoreLines::take(request) else {
+            return Ok(response(StatusCode::OK, media_type, acks + closing));
+        };
+
+        let (response, body) = streamed(&self.runtime, media_type);
+        self.runtime.spawn(Lane::Data, "sql inserts", async move {
+            inserts.follow(acks, more, &body).await;
+            if is_array {
+                _ = body.send(closing.into()).await;
+            }
+        });
         Ok(response)
     }
 }
@@ -77,7 +95,7 @@ impl Server {
 impl Inserts {
     /// Sends `acks`, then writes and acknowledges further rows until the request ends or a row
     /// fails.
-    async fn follow(mut self, mut acks: String, mut more: MoreLines, body: mpsc::Sender<Bytes>) {
+    async fn follow(mut self, mut acks: String, mut more: MoreLines, body: &mpsc::Sender<Bytes>) {
         loop {
             if !acks.is_empty() && body.send(acks.into()).await.is_err() {
                 return;
@@ -140,7 +158,7 @@ impl Inserts {
         acks
     }
 
-    /// The line that acknowledges the next row. A failure also ends the insert.
+    /// The text that acknowledges the next row. A failure also ends the insert.
     fn ack(&mut self, outcome: Result<()>) -> String {
         let sequence = self.sequence;
         self.sequence += 1;
@@ -159,6 +177,10 @@ impl Inserts {
                 })
             }
         };
-        format!("{ack}\n")
+        match (self.is_array, sequence) {
+            (false, _) => format!("{ack}\n"),
+            (true, 0) => ack.to_string(),
+            (true, _) => format!(",{ack}"),
+        }
     }
 }

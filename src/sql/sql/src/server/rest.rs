@@ -290,7 +290,10 @@ impl Server {
                 };
                 self.query(request, caller, shape).await
             }
-            ("POST", ["inserts-stream"]) => self.inserts(request, caller).await,
+            ("POST", ["inserts-stream"]) => {
+                let is_array = accepted.starts_with("application/json");
+                self.inserts(request, caller, is_array).await
+            }
             ("POST", ["close-query"]) => match json_of(request.body())?["queryId"].as_str() {
                 Some(id) if self.close_transient(id, &caller).await? => {
                     Ok(response(StatusCode::OK, "application/json", ""))

@@ -14,7 +14,7 @@ use super::Server;
 use super::bodies::error_entity;
 use crate::catalogue::Catalogue;
 use crate::error::{Error, Result};
-use crate::query::{Event, ResultColumn, Run};
+use crate::query::{Event, ResultColumn, Run, Star};
 use crate::settings::{Limits, Session};
 
 /// A query that a client waits for. Dropping this ends it.
@@ -238,6 +238,7 @@ impl Server {
             let limits = Limits::new(&properties, Some(&self.settings.properties));
             let cluster = &self.cluster.for_caller(caller);
             let run = Run {
+                star: Star::Fields,
                 cluster,
                 catalogue: &catalogue,
                 properties: &properties,

@@ -17,7 +17,7 @@ use crate::catalogue::Catalogue;
 use crate::cluster::Cluster;
 use crate::error::{Error, Result};
 use crate::log::Log;
-use crate::query::{Event, Run};
+use crate::query::{Event, Run, Star};
 use crate::server::{ASSERT_TIMEOUT_MAX, timeout_of};
 use crate::settings::{Limits, Session, Settings};
 
@@ -45,6 +45,8 @@ pub fn statements(script: &str) -> Result<Vec<(usize, &str)>, Error> {
 pub struct Shell {
     /// What `SET` and `DEFINE` change.
     pub session: Session,
+    /// Whether people read the results. `SELECT *` then shows the rows inside Connect's records.
+    pub is_for_people: bool,
     runtime: Runtime,
     server: HttpClient,
     /// Without it, the server also runs the queries.
@@ -67,6 +69,7 @@ impl Shell {
         });
         Ok(Shell {
             session: Session::default(),
+            is_for_people: false,
             runtime: runtime.clone(),
             server: HttpClient::new(runtime, server, REQUEST_TIMEOUT),
             local,
@@ -160,6 +163,11 @@ impl Shell {
                 context.types = catalogue.types.clone();
 
                 let run = Run {
+                    star: if self.is_for_people {
+                        Star::Row
+                    } else {
+                        Star::Fields
+                    },
                     cluster,
                     catalogue: &catalogue,
                     properties,
