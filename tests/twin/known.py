@@ -227,6 +227,14 @@ def _has_all_acquired_records(scene: Scene) -> bool:
     return acquired <= _offsets_in_batches(scene)
 
 
+def _only_kafka_repeats_beyond_the_limit(scene: Scene) -> bool:
+    """Whether Milena fills the fetch, and Kafka adds only records that were delivered before."""
+    most = re.search(r"most=(\d+)[^;]*$", scene.history)
+    ours = scene.milena[scene.path].split()
+    further = scene.kafka[scene.path].split()[len(ours) :]
+    return len(ours) >= (int(most[1]) if most else 9) and not any(delivery.endswith("x1") for delivery in further)
+
+
 STREAMS_STATE = "state.Streams.Groups[g].GroupState"
 
 # Kafka differs from itself in these, since it follows random ids.
@@ -407,6 +415,12 @@ LISTED = [
         "a share partition skips deleted records within the fetch that meets them",
         r"state.Queue.*Lag",
         after=r"delete_records.*take",
+        parts=True,
+    ),
+    Known(
+        "a share fetch ends with the batch",
+        r"^take ShareFetch.Deliveries: kafka '(.+) .*', milena '\1'",
+        only_if=_only_kafka_repeats_beyond_the_limit,
         parts=True,
     ),
     Known(
