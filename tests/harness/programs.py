@@ -142,6 +142,10 @@ def mdbook() -> Path:
     return _from_conda_forge("mdbook", "MDBOOK_BIN", "mdbook=0.5.2")
 
 
+def duckdb() -> Path:
+    return _from_conda_forge("duckdb", "DUCKDB_BIN", "duckdb-cli=1.5.3") / "duckdb"
+
+
 def helm() -> Path:
     return _from_conda_forge("helm", "HELM_BIN", "kubernetes-helm=4.2.0") / "helm"
 
@@ -175,5 +179,5 @@ def _download(name: str, *command: str | Path) -> Path:
 
 
 if __name__ == "__main__":
-    for find in (chromium, java, kafka_jars, postgres, mysql, minio, mdbook, helm):
+    for find in (chromium, java, kafka_jars, postgres, mysql, minio, duckdb, mdbook, helm):
         print(f"{find.__name__}: {find()}")
