@@ -143,7 +143,7 @@ def mdbook() -> Path:
 
 
 def duckdb() -> Path:
-    return _from_conda_forge("duckdb", "DUCKDB_BIN", "duckdb-cli=1.5.3") / "duckdb"
+    return _from_conda_forge("duckdb", "DUCKDB_BIN", "duckdb-cli=1.5.1") / "duckdb"
 
 
 def helm() -> Path:
