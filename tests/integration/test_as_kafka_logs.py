@@ -153,6 +153,67 @@ def test_a_log_that_was_once_compacted_needs_no_cleaner_checkpoint(node: Node) -
     assert not node.produce("late", batch("new"))
 
 
+def test_a_log_whose_first_segment_was_compacted_away_is_taken_over(node: Node) -> None:
+    node.create("t", {"segment.bytes": 1 << 20})
+    for key in "XXXXabc":
+        assert not node.produce("t", batch(key, size=300_000))
+    node.alter(TOPIC, "t", COMPACTED)
+    until_equal("the log is cleaned", lambda: node.offsets("t"), [3, 4, 5, 6])
+    node.alter(TOPIC, "t", {"cleanup.policy": "delete"})
+
+    node.stop()
+    (node.data / "cleaner-offset-checkpoint").unlink(missing_ok=True)
+    if node.running.kafkas:
+        node.running.kafkas.clear()
+        node.running.binary = programs.milena()
+    else:
+        # Kafka's cleaner leaves no empty batch.
+        for kind in "log", "index", "timeindex":
+            (node.data / f"t-0/{0:020}.{kind}").write_bytes(b"")
+
+    node.start("t")
+    until_equal("all records are served", lambda: node.offsets("t"), [3, 4, 5, 6])
+
+
+def test_a_flipped_bit_in_the_index_of_a_compacted_segment_stops_no_reader(server: str) -> None:
+    """With SERVER=kafka, Apache Kafka reads the index that Milena has written."""
+    with servers.Servers(programs.milena(), settings={"log.cleaner.backoff.ms": 100}) as running:
+        node = Node(running)
+        node.create("t", {**COMPACTED, "segment.ms": DAY_MS})
+        at = now() - 2 * DAY_MS
+        for records in [*(batch(key, at=at) for key in "aXXXbXXXX"), batch("rolls")]:
+            assert not node.produce("t", records)
+        until_equal("the log is cleaned", lambda: node.offsets("t"), [0, 4, 8, 9])
+        node.stop()
+
+        index = node.data / f"t-0/{0:020}.index"
+        entries = bytearray(index.read_bytes())
+        entries[entries.index(4)] ^= 2
+        index.write_bytes(entries)
+        if server == "kafka":
+            running.kafkas.add(1)
+
+        node.start("t")
+        until_equal("all records are served", lambda: node.offsets("t"), [0, 4, 8, 9])
+        assert [node.batches("t", offset)[0]["FirstOffset"] for offset in range(9)] == [0, *[4] * 4, *[8] * 4]
+        node.link.close()
+
+
+def test_a_committed_fetch_reads_no_partition_for_which_it_has_no_room() -> None:
+    with servers.running(programs.milena()) as running:
+        node = Node(running)
+        for topic in "first", "damaged":
+            node.create(topic)
+            assert not node.produce(topic, batch("k"))
+        with (node.data / f"damaged-0/{0:020}.log").open("r+b") as segment:
+            segment.write(b"\x01")
+
+        wanted = [{"Topic": topic, "Partitions": [{"PartitionMaxBytes": 1}]} for topic in ("first", "damaged")]
+        assert not errors(node.ask("Fetch", 11, IsolationLevel=1, MaxBytes=1, Topics=wanted))
+        assert errors(node.fetch("damaged", 0))
+        node.link.close()
+
+
 def test_a_producer_needs_no_timeout_where_no_other_replica_is_awaited(node: Node) -> None:
     node.create("t")
     records = batch("k", size=300_000)

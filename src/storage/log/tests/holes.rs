@@ -169,6 +169,21 @@ fn an_empty_segment_shows_compaction_only_if_its_indexes_are_empty() {
     assert_eq!(served(&log), [3, 4, 5]);
 }
 
+#[test]
+fn a_delete_horizon_shows_compaction() {
+    let disk = closed(&[&[0], &[4, 5]]);
+    assert!(open(&disk, SMALL).is_err());
+
+    disk.tamper(FIRST, |bytes| {
+        // The attributes follow the checksum.
+        bytes[22] |= 0x40;
+        let checksum = milena_batch::crc32c(&bytes[21..]);
+        bytes[17..21].copy_from_slice(&checksum.to_be_bytes());
+    });
+    let (log, _) = open(&disk, SMALL).unwrap();
+    assert_eq!(read(&log, 1, 6).base_offset, Offset(4));
+}
+
 /// The opening reads only the ends of these segments.
 #[test]
 fn holes_that_nothing_has_announced_are_skipped_in_an_adopted_segment() {
