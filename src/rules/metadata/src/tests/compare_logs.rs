@@ -108,6 +108,21 @@ fn the_last_leader_leads_if_the_others_register_and_then_stay_silent() {
 }
 
 #[test]
+fn the_last_leader_waits_longer_for_a_broker_that_sends_heartbeats() {
+    let mut world = World::after_a_crash();
+    for broker in 1..=3 {
+        world.start_reporting(broker, -1);
+    }
+
+    for half_sessions in 1..=22 {
+        world.pass(SESSION / 2);
+        world.beat(world.heartbeat(2));
+        let expected = (half_sessions == 22).then_some(1);
+        assert_eq!(world.report_end(1, (0, 100)), expected);
+    }
+}
+
+#[test]
 fn an_operator_ends_the_wait_with_an_election_or_by_giving_up_the_others() {
     let mut world = World::after_a_crash();
     world.start_reporting(2, -1);

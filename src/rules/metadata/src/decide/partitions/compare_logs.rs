@@ -3,6 +3,7 @@
 //! them, even if the volume of either was put back to an earlier state.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use milena_probe::sometimes;
 use milena_types::{BrokerEpoch, Instant, LeaderEpoch, NodeId, TopicIdPartition};
@@ -15,18 +16,27 @@ use crate::image::{Image, Partition, directory, online_directory};
 use crate::log_ends::{LogEnd, LogEnds};
 use crate::settings::Settings;
 
+/// For how many further sessions a broker that sends heartbeats may open its logs. Without a limit,
+/// one with a disk that hangs would keep a partition from its last leader for ever.
+const OPENING_SESSIONS: u32 = 10;
+
 /// The log ends that brokers have reported. Soft state: every heartbeat repeats them.
 #[derive(Default, Debug)]
 pub(crate) struct LogComparison {
     reports: BTreeMap<NodeId, (BrokerEpoch, LogEnds)>,
     /// Until then, brokers that have registered may still be starting.
     starts_end_at: Instant,
+    /// The last heartbeat of each broker since that time was set.
+    heard_at: BTreeMap<NodeId, Instant>,
+    session_timeout: Duration,
 }
 
 impl LogComparison {
     /// Notes that a broker may be starting, and so may report soon.
     pub(crate) fn expect_reports(&mut self, settings: &Settings, now: Instant) {
         self.starts_end_at = now.after(settings.session_timeout);
+        self.session_timeout = settings.session_timeout;
+        self.heard_at.clear();
     }
 
     /// Takes the `ends` in a heartbeat of `broker`, and elects the leaders that they confirm.
@@ -38,6 +48,7 @@ impl LogComparison {
         ends: LogEnds,
         now: Instant,
     ) -> Decision {
+        self.heard_at.insert(broker, now);
         if ends.0.is_empty() {
             self.reports.remove(&broker);
             return Decision::nothing();
@@ -127,9 +138,23 @@ impl LogComparison {
         // leader. A broker that then fails to start must not hold up the partition here either.
         let is_kafkas_choice = partition.last_leader() == Some(only)
             && partition.unconfirmed().len() == partition.elr.len();
-        let has_waited_enough = is_kafkas_choice && now >= self.starts_end_at;
+        let is_opening = |&replica: &NodeId| {
+            replica != only
+                && online_directory(image, partition, replica)
+                && self.may_be_opening(replica, now)
+        };
+        let has_waited_enough =
+            is_kafkas_choice && now >= self.starts_end_at && !partition.elr.iter().any(is_opening);
 
         partition.elr.iter().any(may_report) && !has_waited_enough
+    }
+
+    /// Whether `broker` is alive, and still has time to open its logs.
+    fn may_be_opening(&self, broker: NodeId, now: Instant) -> bool {
+        let heard_at = self.heard_at.get(&broker);
+        let is_alive = heard_at.is_some_and(|at| now < at.after(self.session_timeout));
+        let limit = self.session_timeout * OPENING_SESSIONS;
+        is_alive && now < self.starts_end_at.after(limit)
     }
 }
 
