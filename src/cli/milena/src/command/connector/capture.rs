@@ -53,6 +53,12 @@ pub(super) async fn run(runtime: &Runtime, api: &Api, database: &Database) -> Re
     follow_snapshot(runtime, api, name).await?;
     let topics = worker.topics(name).await;
     api.print(&json!({ "name": name, "topics": topics }), |_| {
+        if topics.is_empty() {
+            let prefix = show::text(&config["topic.prefix"]);
+            output::line(format_args!(
+                "capturing into topics that begin with {prefix}"
+            ));
+        }
         for topic in &topics {
             output::line(format_args!("capturing into {}", printable(topic)));
         }
