@@ -134,6 +134,12 @@ def _is_upgrade_with_wrong_targets(scene: Scene) -> bool:
     return bool(targets.get(False)) or (True in targets and sorted(targets[True]) != [0, 1])
 
 
+def _kafka_assigns_nothing_to_subscribers(scene: Scene) -> bool:
+    members = _below(scene.kafka, "state.Consumer.Groups[g].Members[")
+    has_subscriber = any("a" in value for path, value in members.items() if path.endswith(".SubscribedTopicNames"))
+    return has_subscriber and not any(value for path, value in members.items() if ".TargetAssignment." in path)
+
+
 def _is_static_member_stripped(scene: Scene) -> bool:
     """Whether Kafka leaves the sender no task, although its target has some."""
     tasks = [scene.kafka.get(f"{_sender(scene)}.Assignment.{role}Tasks") for role in ("Active", "Standby")]
@@ -291,6 +297,13 @@ LISTED = [
         "a classic group that becomes a KIP-848 group",
         r"^beat state.Consumer.*GroupState: kafka '\w+', milena 'Assigning",
         only_if=_is_upgrade_with_wrong_targets,
+        parts=True,
+    ),
+    Known(
+        "a member that joins a KIP-848 group without a subscription",
+        r"^beat state.Consumer.*TargetAssignment.TopicPartitions: kafka \[\]",
+        after=r"wants=''[^;]*$",
+        only_if=_kafka_assigns_nothing_to_subscribers,
         parts=True,
     ),
     Known(
