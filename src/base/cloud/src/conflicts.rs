@@ -2,9 +2,8 @@
 //!
 //! Earlier releases wrote objects with such options, so a refusal says which settings read them.
 
-use crate::options::{Environment, Settings, is_on};
+use crate::options::{ENCRYPTION, Environment, Settings, is_on};
 
-const ENCRYPTION: &str = "aws_server_side_encryption";
 const VIRTUAL_HOSTS: &str = "aws_virtual_hosted_style_request";
 
 /// The names of options differ between the clouds, so each check passes for the other clouds.

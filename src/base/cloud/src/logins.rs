@@ -213,6 +213,18 @@ fn check_aws_instance(environment: &Environment) -> Result<(), String> {
 fn check_aws_profiles(environment: &Environment) -> Result<(), String> {
     const ADVICE: &str = "use `aws configure export-credentials`";
 
+    for (variable, missing) in [
+        ("AWS_ACCESS_KEY", "AWS_ACCESS_KEY_ID"),
+        ("AWS_ROLE_ARN", "AWS_WEB_IDENTITY_TOKEN_FILE"),
+    ] {
+        if environment.contains_key(variable) {
+            return Err(format!(
+                "{variable} has no effect without {missing}: set that, or unset it to log in with \
+                 the role of this machine"
+            ));
+        }
+    }
+
     let chosen = environment
         .get_key_value("AWS_PROFILE")
         .or(environment.get_key_value("AWS_DEFAULT_PROFILE"));
@@ -230,8 +242,20 @@ fn check_aws_profiles(environment: &Environment) -> Result<(), String> {
             continue;
         };
 
-        let text = std::fs::read_to_string(&path).unwrap_or_default();
-        profile = profile.max(find_profile(&text, name));
+        let bytes = match std::fs::read(&path) {
+            Ok(bytes) => bytes,
+            Err(error) if environment.contains_key(variable) => {
+                return Err(format!(
+                    "{variable} names {path}, which cannot be read ({error}): set it to /dev/null \
+                     to log in with the role of this machine"
+                ));
+            }
+            // A service often has no home, or may not enter it.
+            Err(_) => continue,
+        };
+
+        let text = String::from_utf8_lossy(&bytes);
+        profile = profile.max(find_profile(text.trim_start_matches('\u{feff}'), name));
         if name == "default" && profile == Profile::WithIdentity {
             return Err(format!(
                 "the default profile in {path} is not supported: {ADVICE}, or set \
@@ -330,6 +354,16 @@ mod tests {
         for (cloud, options, variables, name) in [
             (&S3, "role_arn=a", "", "`aws_web_identity_token_file`"),
             (&S3, "role_arn=a", KEYS, "`aws_role_arn` has no effect"),
+            (&S3, "", "AWS_ROLE_ARN=a", "AWS_ROLE_ARN has no effect"),
+            (&S3, "", "AWS_ACCESS_KEY=a", "AWS_ACCESS_KEY_ID"),
+            (&S3, "", "AWS_CONFIG_FILE=/", "cannot be read"),
+            (&S3, "access_key_id= secret_access_key=", KEYS, "is empty"),
+            (
+                &S3,
+                "access_key_id=a secret_access_key=b",
+                "AWS_SSE_KMS_KEY_ID=c",
+                "AWS_SSE_KMS_KEY_ID",
+            ),
             (&S3, "token=a", KEYS, "needs `aws_access_key_id`"),
             (&S3, "", "AWS_WEB_IDENTITY_TOKEN_FILE=a", "`aws_role_arn`"),
             (

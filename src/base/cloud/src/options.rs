@@ -66,6 +66,8 @@ pub(super) const AZURE: Cloud = Cloud {
     name_of: name_of::<AzureConfigKey>,
 };
 
+pub(super) const ENCRYPTION: &str = "aws_server_side_encryption";
+
 /// The options that are secret although they are no credentials.
 const OTHER_SECRETS: [&str; 4] = [
     "aws_sse_customer_key_base64",
@@ -152,13 +154,21 @@ impl Cloud {
             if options.get(&known).is_some_and(|other| other != value) {
                 return Err(format!("`{known}` has two values, one of them as `{name}`"));
             }
-            options.insert(known, value.clone());
+            match (known.as_str(), value.as_str()) {
+                ("aws_session_token", "") => {}
+                ("aws_access_key_id" | "aws_secret_access_key", "") => {
+                    return Err(format!("`{name}` is empty"));
+                }
+                _ => _ = options.insert(known, value.clone()),
+            }
         }
         let explicit = options.clone();
 
         let has_any = |names: &[&str]| names.iter().any(|name| options.contains_key(*name));
         let has_credentials = has_any(self.credentials);
         let has_endpoint = has_any(self.endpoints);
+        let has_region = has_any(&["aws_default_region"]);
+        let has_encryption = has_any(&[ENCRYPTION]);
 
         for (variable, value) in environment {
             if !variable.starts_with(self.variables) {
@@ -171,7 +181,16 @@ impl Cloud {
             // The environment describes another identity than explicit credentials do. Its session
             // token would spoil them, and its endpoint would receive them.
             let is_foreign = has_credentials && !name.ends_with("_region");
-            let is_replaced = has_endpoint && self.endpoints.contains(&name.as_str());
+            let asks_for_encryption = name == ENCRYPTION || name == "aws_sse_kms_key_id";
+            if is_foreign && asks_for_encryption && !has_encryption {
+                return Err(format!(
+                    "{variable} has no effect on a store with its own keys: unset it, or give the \
+                     store the option `{ENCRYPTION}`"
+                ));
+            }
+
+            let is_replaced = (has_endpoint && self.endpoints.contains(&name.as_str()))
+                || (has_region && name == "aws_region");
             if !is_foreign && !is_replaced {
                 options.entry(name).or_insert_with(|| value.clone());
             }
@@ -271,6 +290,14 @@ pub(crate) mod tests {
         let expected = "aws_endpoint=http://127.0.0.1:1 allow_http=true aws_region=north \
                         aws_access_key_id=theirs aws_session_token=theirs";
         assert_eq!(options("endpoint=http://127.0.0.1:1"), Ok(pairs(expected)));
+    }
+
+    #[test]
+    fn an_explicit_default_region_replaces_the_region_of_the_environment() {
+        assert_eq!(
+            options("access_key_id=ours default_region=south token="),
+            Ok(pairs("aws_access_key_id=ours aws_default_region=south"))
+        );
     }
 
     #[test]
