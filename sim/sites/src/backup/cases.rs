@@ -357,6 +357,32 @@ fn a_topic_without_a_leader_keeps_its_records_and_holds_up_no_other() {
 }
 
 #[test]
+fn a_coordinator_without_a_leader_holds_up_no_records() {
+    run_on(3, async |lab| {
+        let unreplicated = NewTopic::new("__transaction_state", 3, 1);
+        lab.east
+            .client
+            .create_topics(&[unreplicated])
+            .await
+            .unwrap();
+        save(lab).await;
+
+        let node = lab.east.cluster.at(2);
+        node.take_down();
+        lab.context.world.sleep(Duration::from_secs(15)).await;
+        lab.write("log", "b").await;
+
+        let error = lab.try_save(&lab.east, &Job::default()).await.unwrap_err();
+        assert!(error.to_string().contains("is incomplete"), "{error}");
+
+        node.let_start();
+        lab.context.world.sleep(Duration::from_secs(10)).await;
+        let (last, _) = lab.archive.find(None).await.unwrap();
+        assert_eq!(values_at(lab, "log", last).await, ["a", "b"]);
+    });
+}
+
+#[test]
 fn a_commit_that_is_stuck_holds_up_only_the_topic_without_its_marker() {
     run_on(3, async |lab| {
         let client = &lab.east.client;

@@ -23,7 +23,9 @@ pub(super) async fn account(
     cut: &mut CheckpointTarget,
 ) -> Result<()> {
     account_for_topics(client, patterns, last, cut).await?;
-    if !job.may_lack.contains(&Part::Groups) {
+    if patterns.stuck_coordinators().is_some() {
+        keep_groups(last, cut);
+    } else if !job.may_lack.contains(&Part::Groups) {
         account_for_groups(client, &last.state, &mut cut.state).await?;
     }
 
@@ -106,6 +108,24 @@ async fn account_for_topics(
         }
     }
     Ok(())
+}
+
+/// Takes the groups over from the last checkpoint. An offset in a topic that was created again since
+/// then would skip records, so it is left out.
+fn keep_groups(last: &Checkpoint, cut: &mut CheckpointTarget) {
+    let is_recreated =
+        |name: &str| match (last.contents.topics.get(name), cut.layout.topics.get(name)) {
+            (Some(saved), Some(live)) => saved.id != live.id.to_string(),
+            (None, Some(_)) => true,
+            (_, None) => false,
+        };
+
+    cut.state.share_groups.clone_from(&last.state.share_groups);
+    cut.state.groups.clone_from(&last.state.groups);
+    cut.state.groups.retain(|_, topics| {
+        topics.retain(|name, _| !is_recreated(name));
+        !topics.is_empty()
+    });
 }
 
 async fn account_for_groups(client: &Client, last: &State, state: &mut State) -> Result<()> {

@@ -142,6 +142,18 @@ impl Cutter<'_> {
         let client = self.client;
         let commits = &mut self.commits;
 
+        // Records are saved all the same. The groups keep the offsets of the last checkpoint.
+        if let Some(reason) = self.patterns.stuck_coordinators() {
+            let what = format!("the backup cannot read groups and commits ({reason})");
+            state.stale.insert(Part::Groups, what);
+
+            let mut ends = Offsets::new();
+            for turn in TURNS {
+                ends.extend(offsets(client, layout, &[turn], LATEST).await?);
+            }
+            return Ok(ends);
+        }
+
         // Once a topic is left out, the checkpoint cannot have whole transactions, so waiting gains nothing.
         let patience = if self.patterns.stuck.is_empty() {
             TOPIC_PATIENCE

@@ -4,16 +4,17 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
-use milena_client::{Client, ErrorCode, NodeId, Offset, RpcClient};
+use milena_client::{Client, ClientError, ErrorCode, NodeId, Offset, RpcClient};
 use milena_mirror_requests::{check, incomplete};
 use milena_mirror_rules::backup::OffsetChange;
 use milena_mirror_rules::offsets::queue_start;
+use milena_types::internal_topics::SHARE_GROUP_STATE;
 use milena_wire::Str;
 use milena_wire::messages::list_groups_request::ListGroupsRequest;
 use milena_wire::messages::offset_fetch_request::{OffsetFetchRequest, OffsetFetchRequestGroup};
 
 use super::layout::Offsets;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::format::{GroupOffsets, SavedOffset, State};
 
 /// The first version of OffsetFetch with several groups. Kafka has it since 3.0.
@@ -42,14 +43,14 @@ pub(super) async fn read(client: &Client, brokers: &[NodeId], state: &mut State)
 pub(super) async fn read_shared(client: &Client, ends: &Offsets, state: &mut State) -> Result<()> {
     let ids = Vec::from_iter(state.share_groups.iter().cloned());
     let mut groups = Groups::default();
-    for (id, offsets) in client.share_offsets(&ids).await? {
+    for (id, offsets) in client.share_offsets(&ids).await.map_err(of_share_state)? {
         if let Err(error) = &offsets
             && error.is_denied()
         {
             state.left_out.push(format!("share group {id:?} ({error})"));
             continue;
         }
-        for (at, found) in offsets? {
+        for (at, found) in offsets.map_err(of_share_state)? {
             let Some(start) = found.start else { continue };
             let end = ends.get(&at).copied().map_or(start, Offset);
             let saved = SavedOffset {
@@ -61,6 +62,17 @@ pub(super) async fn read_shared(client: &Client, ends: &Offsets, state: &mut Sta
     }
     state.groups.extend(groups.offsets);
     Ok(())
+}
+
+/// Checkpoints wait for the state of share groups only as long as for any other topic.
+fn of_share_state(error: ClientError) -> Error {
+    match Error::from(error) {
+        Error::Unavailable(reason) => Error::Unreadable {
+            topic: SHARE_GROUP_STATE.to_owned(),
+            reason,
+        },
+        other => other,
+    }
 }
 
 /// Applies what was committed between the reading of the groups and the cut.

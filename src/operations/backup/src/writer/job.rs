@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_mirror_rules::{Options, Selection};
+use milena_types::internal_topics::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 
 use crate::format::Part;
 
@@ -103,6 +104,12 @@ impl Patterns {
             ..Job::default()
         };
         job.patterns().expect("the default patterns are valid")
+    }
+
+    /// Why some coordinators are out of service, once checkpoints have stopped waiting for them.
+    pub fn stuck_coordinators(&self) -> Option<&String> {
+        let topics = [CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE];
+        topics.into_iter().find_map(|topic| self.stuck.get(topic))
     }
 
     /// Whether the user wants the topic saved.

@@ -139,10 +139,11 @@ impl Layout {
                     return unavailable(format!("the partition before {name} is not listed"));
                 }
                 let Some(address) = cluster.brokers.get(&partition.leader) else {
-                    return match turn {
-                        Some(_) => Err(unreadable(&name, "it has no leader")),
-                        None => unavailable(format!("{name} has no leader")),
-                    };
+                    // A stuck topic gets here only if it is one of coordinators.
+                    if patterns.stuck.contains_key(name.topic.as_str()) {
+                        continue;
+                    }
+                    return Err(unreadable(&name, "it has no leader"));
                 };
                 let route = Route {
                     address: address.clone(),
