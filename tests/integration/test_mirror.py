@@ -177,6 +177,24 @@ def test_a_mirror_and_its_reversal_bring_no_other_topic_and_no_wider_right(lab: 
     assert "User:eve" not in old.milena("acl", "list")
 
 
+def test_a_saved_tail_takes_old_records_and_keeps_its_denials(lab: Lab) -> None:
+    settings = ACLS | {"log.message.timestamp.before.max.ms": "1"}
+    old = Cluster(lab.enter_context(Lab()), settings=settings, cluster_id=SOURCE_ID)
+    new = Cluster(lab, settings=ACLS)
+    old.milena("topic", "create", "orders", "--set=message.timestamp.before.max.ms=3600000")
+    old.milena("produce", "orders", stdin="a\n")
+    old.milena("acl", "deny", "eve", "--topic", "orders", "-o", "read")
+    new.milena("mirror", "create", "old", "--topics", "orders", "--from", old.bootstrap)
+    new.milena("mirror", "promote", "old", "--still-for", "100ms")
+
+    old.milena("produce", "orders", stdin="secret\n")
+    old.milena("mirror", "reverse", "old", "--from", new.bootstrap)
+
+    [tail] = [word for word in old.milena("topic", "list").split() if word.startswith("orders.tail-")]
+    assert [record["value"] for record in old.records(tail)] == ["secret"]
+    assert any("User:eve" in line and tail in line for line in old.milena("acl", "list").splitlines())
+
+
 def test_a_tiered_copy_keeps_what_its_source_has(lab: Lab) -> None:
     source = Cluster(lab.enter_context(Lab()), settings={"log.initial.task.delay.ms": 3_600_000}, cluster_id=SOURCE_ID)
     store = lab.folder / "store"

@@ -4,8 +4,9 @@ use std::ops::Range;
 use std::time::Duration;
 
 use milena_client::{
-    Bytes, Client, FetchOptions, Header, NewTopic, ProduceError, Producer, ProducerConfig,
-    ProducerRecord, Record,
+    AclBinding, AclFilter, Bytes, Client, ErrorCode, FetchOptions, Header, NewTopic, Operation,
+    PatternType, Permission, ProduceError, Producer, ProducerConfig, ProducerRecord, Record,
+    ResourceType,
 };
 use milena_mirror_requests::{Error, Result};
 use milena_mirror_rules::{PartitionReport, TopicReport};
@@ -42,9 +43,11 @@ pub(super) async fn save(
         ("max.message.bytes", RECORD_BYTES_MAX.to_string()),
         ("message.timestamp.type", "CreateTime".to_owned()),
         ("message.timestamp.after.max.ms", i64::MAX.to_string()),
+        ("message.timestamp.before.max.ms", i64::MAX.to_string()),
     ] {
         topic.configs.push((key.to_owned(), value));
     }
+    copy_acls(pair.target, tail).await?;
     create(pair.target, topic).await?;
 
     let config = ProducerConfig {
@@ -76,6 +79,36 @@ pub(super) async fn save(
         }
     }
     producer.close().await;
+    Ok(())
+}
+
+/// Keeps the saved records from those who may not read their topic. Grants count too, since a topic
+/// without ACLs may be open to everybody.
+async fn copy_acls(client: &Client, tail: &Tail) -> Result<()> {
+    let all = match client.describe_acls(&AclFilter::ANY).await {
+        Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => return Ok(()),
+        other => other?,
+    };
+
+    let mut copies = Vec::new();
+    for acl in all {
+        let is_missing = acl.resource_type == ResourceType::Topic
+            && acl.applies_to(tail.topic.as_str())
+            && !acl.applies_to(tail.saved_in.as_str());
+        // A denial of writing often fences the old topic, and would stop the saving.
+        let concerns_reading = matches!(acl.operation, Operation::Read | Operation::All);
+        if is_missing && (concerns_reading || acl.permission == Permission::Allow) {
+            copies.push(AclBinding {
+                name: tail.saved_in.to_string(),
+                pattern_type: PatternType::Literal,
+                ..acl
+            });
+        }
+    }
+
+    if !copies.is_empty() {
+        client.create_acls(&copies).await?;
+    }
     Ok(())
 }
 
