@@ -39,7 +39,7 @@ from deployment import (
 from harness.lab import Lab
 from harness.programs import as_root
 from harness.waiting import until
-from prometheus import SECONDS_PER_MINUTE, Labels, Prometheus, programs
+from prometheus import SECONDS_PER_MINUTE, Labels, Prometheus, expressions, programs
 from support import expect
 
 MONITORING = Path(__file__).parents[2] / "deploy/monitoring"
@@ -72,17 +72,6 @@ def scrape_job(cluster: Deployment) -> dict[str, Any]:
         targets.append({"targets": [cluster.address(listener)], "labels": labels})
 
     return {"job_name": JOB, "basic_auth": {"username": USER, "password": PASSWORD}, "static_configs": targets}
-
-
-def expressions(part: Any) -> Iterator[str]:
-    """The queries in a dashboard, or in a part of it."""
-    if isinstance(part, dict):
-        if "expr" in part:
-            yield part["expr"]
-        yield from expressions(list(part.values()))
-    elif isinstance(part, list):
-        for item in part:
-            yield from expressions(item)
 
 
 class Proof:

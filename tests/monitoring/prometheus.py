@@ -8,6 +8,7 @@ import subprocess
 import tempfile
 import urllib.parse
 import urllib.request
+from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -57,6 +58,17 @@ def shortened(rules: str) -> str:
     rules = re.sub(r"\[(\d+)m\]", lambda found: f"[{int(found[1]) * SECONDS_PER_MINUTE}s]", rules)
     rules = re.sub(r"^( +for:) \w+$", rf"\1 {PENDING}", rules, flags=re.MULTILINE)
     return re.sub(r"^( +interval:) \w+$", r"\1 1s", rules, flags=re.MULTILINE)
+
+
+def expressions(part: Any) -> Iterator[str]:
+    """The queries in a dashboard, or in a part of it."""
+    if isinstance(part, dict):
+        if "expr" in part:
+            yield part["expr"]
+        yield from expressions(list(part.values()))
+    elif isinstance(part, list):
+        for item in part:
+            yield from expressions(item)
 
 
 class Prometheus(Process):

@@ -1,0 +1,117 @@
+"""What a node tells its operator about clients: their requests under Confluent's names, and the versions that it refuses."""
+
+import json
+import re
+import socket
+from contextlib import closing
+
+from growth.wire import blob, pack, text
+from harness import programs
+from harness.cluster import Cluster
+from harness.lab import Lab, Settings, free_port, run
+from harness.waiting import PATIENCE_SECONDS, until, until_equal
+from harness.web import send
+from twin.link import Link, request
+
+PRODUCE = 0
+FETCH = 1
+API_VERSIONS = 18
+REQUESTS = "kafka_network_requestmetrics"
+REFUSALS = "milena_refused_version_timestamp_seconds"
+
+
+class Node(Cluster):
+    def __init__(self, lab: Lab, settings: Settings) -> None:
+        self.metrics_port = free_port()
+        super().__init__(lab, settings={"http.listeners": f"metrics://127.0.0.1:{self.metrics_port}", **settings})
+        self.port = int(self.bootstrap.split(":")[1])
+
+    def scrape(self) -> dict[str, float]:
+        """The value of each series."""
+        body = until("a scrape", lambda: response.body if (response := send(self.metrics_port, "GET", "/metrics", {})).status == 200 else None)
+        lines = [line.rsplit(" ", 1) for line in body.decode().split("\n") if line and not line.startswith("#")]
+        values = {series: float(value) for series, value in lines}
+        assert len(values) == len(lines), "a series appears twice"
+        return values
+
+    def values(self, name: str, **labels: str) -> list[float]:
+        found = {series: value for series, value in self.scrape().items() if series.split("{")[0] == name}
+        return [value for series, value in found.items() if all(f'{key}="{wanted}"' in series for key, wanted in labels.items())]
+
+    def until_value(self, name: str, value: float, **labels: str) -> None:
+        until_equal(name, lambda: self.values(name, **labels), [value])
+
+    def answers(self, client_id: str, api: int, version: int) -> bool:
+        """Sends a request without a body."""
+        with socket.create_connection(("127.0.0.1", self.port), PATIENCE_SECONDS) as connection:
+            connection.sendall(blob(pack("hhi", api, version, 1) + text(client_id) + b"\0"))
+            return bool(connection.recv(1))
+
+    def refused_clients(self) -> list[tuple[str, str]]:
+        checkup = json.loads(run([programs.milena(), "doctor", "--json", "-b", self.bootstrap], check=False))
+        return [(finding["code"], finding["what"]) for finding in checkup["findings"] if finding["code"].startswith("client-")]
+
+
+def test_a_refused_version_names_its_client(lab: Lab) -> None:
+    node = Node(lab, {})
+    assert node.answers("negotiates", API_VERSIONS, 99)
+    assert not node.answers("billing", PRODUCE, 2)
+    assert not node.answers("billing", FETCH, 3)
+    assert not node.answers("future\n", FETCH, 99)
+
+    process = node.nodes[1]
+    process.until("names the old client", lambda: re.search("billing.* Produce version 2,.* upgrade the client", process.output()))
+    process.until("names the new client", lambda: re.search("future.* Fetch version 99,.* upgrade Milena", process.output()))
+    expected = [
+        ("client-too-old", 'broker 1 has recently refused Fetch version 3, Produce version 2 of client "billing" at 127.0.0.1'),
+        ("client-too-new", r'broker 1 has recently refused Fetch version 99 of client "future\n" at 127.0.0.1'),
+    ]
+    until_equal("the findings", node.refused_clients, expected)
+
+    # A client that retries takes one place, and neither many ids nor long ones take more than their share.
+    for _ in range(40):
+        assert not node.answers("billing", PRODUCE, 2)
+    assert len(node.values(REFUSALS)) == 3
+    for number in range(40):
+        assert not node.answers(f"{number}-" + "x" * 30_000, PRODUCE, 2)
+    assert len(node.values(REFUSALS)) == 32
+    assert node.values(REFUSALS, client_id="39-" + "x" * 125)
+    process.until_printed("39-x")
+    assert "x" * 129 not in process.output()
+
+    assert not [series for series in node.scrape() if re.search("persec|timems|clientid", series)]
+
+
+def test_confluents_names_have_true_values(lab: Lab) -> None:
+    node = Node(lab, {"milena.metrics.confluent.names": "true"})
+    node.milena("topic", "create", "orders", "--partitions", "1")
+    node.milena("produce", "orders", stdin="record\n" * 7)
+
+    with closing(Link(node.port)) as link:
+        link.exchange(request("DeleteRecords", Topics=[{"Name": "orders", "Partitions": [{"PartitionIndex": 0, "Offset": 2}]}]))
+        node.until_value("kafka_log_log_logstartoffset", 2, topic="orders")
+        node.until_value("kafka_log_log_logendoffset", 7, topic="orders")
+
+        # A fetch at the end waits for records, and the request behind it waits for its start.
+        topics = [{"Topic": "orders", "Partitions": [{"Partition": 0, "FetchOffset": 7, "PartitionMaxBytes": 1000}]}]
+        link.send(request("Fetch", 11, MaxWaitMs=300, MinBytes=1, SessionEpoch=0, Topics=topics), request("ListGroups"))
+        link.receive()
+        link.receive()
+
+        # These are lower bounds, which hold on any machine.
+        node.until_value(f"{REQUESTS}_requestspersec", 1, request="FetchConsumer")
+        for step, api in (("total", "FetchConsumer"), ("total", "Fetch"), ("requestqueue", "ListGroups")):
+            name = f"{REQUESTS}_{step}timems"
+            [millis] = until(name, lambda name=name, api=api: node.values(name, request=api, quantile="0.50"))
+            assert millis > 280
+
+        link.send(request("ApiVersions", 3, ClientSoftwareName="shop", ClientSoftwareVersion="1.2"))
+        node.until_value("kafka_server_socketservermetrics_connections", 1, client_software_name="shop", client_software_version="1.2")
+    until_equal("the connections", lambda: node.values("kafka_server_socketservermetrics_connections", client_software_name="shop"), [])
+
+    node.until_value("kafka_server_brokertopicmetrics_messagesin_total", 7, topic="orders")
+    node.until_value("kafka_server_brokertopicmetrics_messagesinpersec", 7, topic="orders")
+    node.until_value("kafka_server_replicafetchermanager_maxlag", 0, clientId="Replica", clientid="Replica")
+    node.until_value("kafka_server_fetchsessioncache_numincrementalfetchsessions", 1)
+    node.until_value("kafka_network_requestchannel_responsequeuesize", 0)
+    node.until_value("kafka_server_kafkaserver_brokerstate", 3)
