@@ -15,16 +15,26 @@ from twin.link import Link, request
 
 PRODUCE = 0
 FETCH = 1
+SASL_HANDSHAKE = 17
 API_VERSIONS = 18
 REQUESTS = "kafka_network_requestmetrics"
-REFUSALS = "milena_refused_version_timestamp_seconds"
 
 
 class Node(Cluster):
     def __init__(self, lab: Lab, settings: Settings) -> None:
         self.metrics_port = free_port()
-        super().__init__(lab, settings={"http.listeners": f"metrics://127.0.0.1:{self.metrics_port}", **settings})
+        self.sasl_port = free_port()
+        super().__init__(lab, settings=settings, settings_of=lambda *_: self.listeners())
         self.port = int(self.bootstrap.split(":")[1])
+
+    def listeners(self) -> Settings:
+        addresses = {"PLAINTEXT": self.bootstrap, "SASL_PLAINTEXT": f"127.0.0.1:{self.sasl_port}", "CONTROLLER": self.addresses["controller1"]}
+        return {
+            "listeners": ",".join(f"{name}://{address}" for name, address in addresses.items()),
+            "sasl.enabled.mechanisms": "SCRAM-SHA-256",
+            "http.listeners": f"metrics://127.0.0.1:{self.metrics_port}",
+            "milena.metrics.allow.anonymous": "true",
+        }
 
     def scrape(self) -> dict[str, float]:
         """The value of each series."""
@@ -41,9 +51,9 @@ class Node(Cluster):
     def until_value(self, name: str, value: float, **labels: str) -> None:
         until_equal(name, lambda: self.values(name, **labels), [value])
 
-    def answers(self, client_id: str, api: int, version: int) -> bool:
+    def answers(self, client_id: str, api: int, version: int, port: int | None = None) -> bool:
         """Sends a request without a body."""
-        with socket.create_connection(("127.0.0.1", self.port), PATIENCE_SECONDS) as connection:
+        with socket.create_connection(("127.0.0.1", port or self.port), PATIENCE_SECONDS) as connection:
             connection.sendall(blob(pack("hhi", api, version, 1) + text(client_id) + b"\0"))
             return bool(connection.recv(1))
 
@@ -58,6 +68,7 @@ def test_a_refused_version_names_its_client(lab: Lab) -> None:
     assert not node.answers("billing", PRODUCE, 2)
     assert not node.answers("billing", FETCH, 3)
     assert not node.answers("future\n", FETCH, 99)
+    assert not node.answers("login", SASL_HANDSHAKE, 2, node.sasl_port)
 
     process = node.nodes[1]
     process.until("names the old client", lambda: re.search("billing.* Produce version 2,.* upgrade the client", process.output()))
@@ -65,21 +76,23 @@ def test_a_refused_version_names_its_client(lab: Lab) -> None:
     expected = [
         ("client-too-old", 'broker 1 has recently refused Fetch version 3, Produce version 2 of client "billing" at 127.0.0.1'),
         ("client-too-new", r'broker 1 has recently refused Fetch version 99 of client "future\n" at 127.0.0.1'),
+        ("client-too-new", 'broker 1 has recently refused SaslHandshake version 2 of client "login" at 127.0.0.1'),
     ]
     until_equal("the findings", node.refused_clients, expected)
 
     # A client that retries takes one place, and neither many ids nor long ones take more than their share.
     for _ in range(40):
         assert not node.answers("billing", PRODUCE, 2)
-    assert len(node.values(REFUSALS)) == 3
+    until_equal("the findings", node.refused_clients, expected)
     for number in range(40):
         assert not node.answers(f"{number}-" + "x" * 30_000, PRODUCE, 2)
-    assert len(node.values(REFUSALS)) == 32
-    assert node.values(REFUSALS, client_id="39-" + "x" * 125)
+    findings = until("the findings", node.refused_clients)
+    assert len(findings) == 32 + 1, "each listener has its own limit"
+    assert any(f'"39-{"x" * 125}"' in what for _, what in findings)
     process.until_printed("39-x")
     assert "x" * 129 not in process.output()
 
-    assert not [series for series in node.scrape() if re.search("persec|timems|clientid", series)]
+    assert not [series for series in node.scrape() if re.search("persec|timems|clientid|xxx", series)]
 
 
 def test_confluents_names_have_true_values(lab: Lab) -> None:

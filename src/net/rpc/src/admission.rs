@@ -62,7 +62,6 @@ pub(crate) fn admit(
     if key != ApiKey::ApiVersions {
         return Admission::RefuseVersion(RefusedVersion {
             client_id: short_client_id(header.client_id.as_deref()),
-            host: connection.peer.ip().to_canonical(),
             key,
             version: header.api_version,
             supported: versions,

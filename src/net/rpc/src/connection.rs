@@ -409,8 +409,7 @@ impl Running<'_> {
                 self.end(End::Refused(refused.to_string()));
 
                 let now = self.runtime.clock.wall();
-                let remembered = &self.metrics.refused_versions;
-                remembered.with_now(|all| all.remember(refused, now));
+                self.metrics.note_refusal(refused, self.info.peer, now);
             }
         }
     }
@@ -438,7 +437,7 @@ impl Running<'_> {
                 }
                 if let Some(observer) = &mut self.observer {
                     observer.note(match reply {
-                        Reply::Send(_) => Progress::Collected,
+                        Reply::Send(response) => Progress::Collected(response.len()),
                         Reply::Nothing | Reply::Close { .. } => Progress::Skipped,
                     });
                 }
@@ -459,9 +458,7 @@ impl Running<'_> {
                 Poll::Ready(Ok(sent)) => {
                     always!(sent > 0 || self.outbox.is_sent(), "a send makes progress");
                     self.metrics.bytes_out.inc_by(sent as u64);
-                    if self.outbox.is_sent() {
-                        self.note(Progress::Sent);
-                    }
+                    self.note(Progress::Sent(sent));
                     self.last_active = self.runtime.clock.now();
                     progress = true;
                 }

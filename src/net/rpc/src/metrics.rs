@@ -1,15 +1,16 @@
 //! What a listener counts: connections, bytes, and the requests and errors of each API.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use milena_metrics::{Counter, Gauge, Latency, Metric, Report};
 use milena_runtime::{Runtime, Shared};
-use milena_types::ErrorCode;
+use milena_types::{ErrorCode, Timestamp};
 use milena_wire::ApiKey;
 
-use crate::refused_versions::RefusedVersions;
+use crate::refused_versions::{RefusedVersion, RefusedVersions};
 use crate::{Limits, Reply};
 
 const REQUESTS: Metric = Metric::counter(
@@ -63,7 +64,7 @@ pub struct ListenerMetrics {
     apis: Vec<ApiMetrics>,
     /// By API and error code. Only a response with an error takes the lock.
     errors: Shared<BTreeMap<(ApiKey, i16), u64>>,
-    pub(crate) refused_versions: Shared<RefusedVersions>,
+    refused_versions: Shared<RefusedVersions>,
 }
 
 #[derive(Default)]
@@ -128,9 +129,18 @@ impl ListenerMetrics {
             let labels = [listener, ("request", key.name()), ("error", &error)];
             report.add(&ERRORS, &labels, count);
         }
+    }
 
+    /// Adds the ids and addresses of the latest clients whose request versions were refused.
+    pub fn report_refusals(&self, report: &mut Report) {
         let refused = self.refused_versions.with_now(|all| all.clone());
         refused.report_metrics(&self.name, report);
+    }
+
+    pub(crate) fn note_refusal(&self, refused: RefusedVersion, peer: SocketAddr, now: Timestamp) {
+        let host = peer.ip().to_canonical();
+        self.refused_versions
+            .with_now(|all| all.remember(refused, host, now));
     }
 
     pub(crate) fn count_request(&self, key: ApiKey) {

@@ -34,10 +34,10 @@ pub enum Progress {
     /// The reply to the newest request is ready. A pipelined reply may lack this step, since it is
     /// polled only once it is the oldest.
     Ready,
-    /// The reply to the oldest unanswered request is about to be sent.
-    Collected,
+    /// The reply to the oldest unanswered request is about to be sent. It has this many bytes.
+    Collected(usize),
     /// The oldest unanswered request has ended without a response.
     Skipped,
-    /// All collected replies are sent.
-    Sent,
+    /// This many bytes of replies were written.
+    Sent(usize),
 }

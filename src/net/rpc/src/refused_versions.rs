@@ -25,7 +25,6 @@ const LAST_REFUSAL: Metric = Metric::gauge(
 pub(crate) struct RefusedVersion {
     /// From [`short_client_id`].
     pub(crate) client_id: String,
-    pub(crate) host: IpAddr,
     pub(crate) key: ApiKey,
     pub(crate) version: i16,
     pub(crate) supported: RangeInclusive<i16>,
@@ -65,23 +64,24 @@ impl fmt::Display for RefusedVersion {
 
 /// The latest distinct refusals of a listener, the newest first.
 #[derive(Clone, Default)]
-pub(crate) struct RefusedVersions(VecDeque<(RefusedVersion, Timestamp)>);
+pub(crate) struct RefusedVersions(VecDeque<(RefusedVersion, IpAddr, Timestamp)>);
 
 impl RefusedVersions {
-    pub(crate) fn remember(&mut self, refused: RefusedVersion, now: Timestamp) {
-        self.0.retain(|(earlier, _)| *earlier != refused);
+    pub(crate) fn remember(&mut self, refused: RefusedVersion, host: IpAddr, now: Timestamp) {
+        self.0
+            .retain(|(earlier, earlier_host, _)| *earlier != refused || *earlier_host != host);
         self.0.truncate(REMEMBERED_MAX - 1);
-        self.0.push_front((refused, now));
+        self.0.push_front((refused, host, now));
     }
 
     pub(crate) fn report_metrics(&self, listener: &str, report: &mut Report) {
-        for (refused, time) in &self.0 {
+        for (refused, host, time) in &self.0 {
             let reason = if refused.is_too_old() {
                 "too_old"
             } else {
                 "too_new"
             };
-            let host = refused.host.to_string();
+            let host = host.to_string();
             let version = refused.version.to_string();
             let labels = [
                 ("listener", listener),

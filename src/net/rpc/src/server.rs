@@ -90,7 +90,7 @@ pub fn serve_secured(
         runtime: runtime.clone(),
         name: name.to_owned(),
         service,
-        authenticator: Authenticator::new(runtime, security, metrics.failed_logins.clone()),
+        authenticator: Authenticator::new(runtime, security, metrics.clone()),
         metrics: metrics.clone(),
         stop: stop.clone(),
         slots: slots.clone(),

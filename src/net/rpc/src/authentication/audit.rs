@@ -3,14 +3,16 @@
 //! an audit line, so failed logins are limited here.
 
 use std::fmt::Display;
+use std::sync::Arc;
 use std::time::Duration;
 
-use milena_metrics::Counter;
 use milena_runtime::{Runtime, Shared};
 use milena_security::acl::{AUDIT_TARGET, host_text};
 use milena_types::Instant;
 
 use crate::ConnectionInfo;
+use crate::metrics::ListenerMetrics;
+use crate::refused_versions::RefusedVersion;
 
 /// The failed logins of one listener that are logged in one interval.
 const FAILURES_LOGGED: u32 = 100;
@@ -26,6 +28,8 @@ pub(super) enum Rejection {
     Left,
     /// The client does not follow the listener's protocol.
     Protocol(String),
+    /// The version of a SASL request is not supported.
+    Version(RefusedVersion),
     /// The client's credentials, mechanism or certificate were refused.
     Failed {
         /// The SASL mechanism, or `TLS`.
@@ -48,15 +52,15 @@ impl Rejection {
 
 /// The audit log of one listener.
 pub(super) struct Audit {
-    failed_logins: Counter,
+    metrics: Arc<ListenerMetrics>,
     runtime: Runtime,
     failures: Shared<FailureLimit>,
 }
 
 impl Audit {
-    pub(super) fn new(runtime: &Runtime, failed_logins: Counter) -> Audit {
+    pub(super) fn new(runtime: &Runtime, metrics: Arc<ListenerMetrics>) -> Audit {
         Audit {
-            failed_logins,
+            metrics,
             runtime: runtime.clone(),
             failures: runtime.shared(FailureLimit::default()),
         }
@@ -74,12 +78,17 @@ impl Audit {
                 let reason = printable(reason);
                 tracing::warn!(listener, %peer, "connection closed: {reason}");
             }
+            Rejection::Version(refused) => {
+                tracing::warn!(listener, %peer, "connection closed: {refused}");
+                let now = self.runtime.clock.wall();
+                self.metrics.note_refusal(refused.clone(), peer, now);
+            }
             Rejection::Failed {
                 method,
                 user,
                 reason,
             } => {
-                self.failed_logins.inc();
+                self.metrics.failed_logins.inc();
 
                 let now = self.runtime.clock.now();
                 let Some(suppressed) = self.failures.with(|limit| limit.admit(now)).await else {

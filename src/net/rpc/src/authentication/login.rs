@@ -20,6 +20,7 @@ use milena_wire::{ApiKey, Str, frame};
 
 use super::SaslListener;
 use super::audit::{Rejection, printable};
+use crate::refused_versions::{RefusedVersion, short_client_id};
 use crate::{Reply, Response, ResponsePiece, Ticket};
 
 /// The limit for ApiVersions and SaslHandshake, and the size up to which a frame needs no claim for
@@ -126,6 +127,14 @@ impl Login {
                 "during SASL, a request has more than {} bytes",
                 self.max_frame_bytes()
             ));
+        }
+
+        let has_header = self
+            .exchange
+            .as_ref()
+            .is_none_or(|exchange| !exchange.is_bare);
+        if has_header && let Some(refused) = refused_version(frame.clone()) {
+            return Ok(Step::Failed(Reply::Nothing, Rejection::Version(refused)));
         }
 
         let Some(mut exchange) = self.exchange.take() else {
@@ -350,6 +359,23 @@ fn answer(ticket: Option<Ticket>, message: Vec<u8>, lifetime: Option<Duration>) 
         ..SaslAuthenticateResponse::default()
     };
     Reply::of(ticket, &response)
+}
+
+/// The refusal of `frame`, if it is a SASL request in a version that is not supported.
+fn refused_version(mut frame: Bytes) -> Option<RefusedVersion> {
+    let header = frame::decode_request_header(&mut frame).ok()?;
+    let key = ApiKey::from_wire(header.api_key)?;
+    let is_sasl = matches!(key, ApiKey::SaslHandshake | ApiKey::SaslAuthenticate);
+    if !is_sasl || key.versions().contains(&header.api_version) {
+        return None;
+    }
+
+    Some(RefusedVersion {
+        client_id: short_client_id(header.client_id.as_deref()),
+        key,
+        version: header.api_version,
+        supported: key.versions(),
+    })
 }
 
 /// Splits a request into what its reply needs and its body.

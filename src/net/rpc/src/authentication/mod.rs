@@ -11,7 +11,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_metrics::Counter;
 use milena_runtime::sync::Semaphore;
 use milena_runtime::{Connection, ReadHalf, Runtime, SecurityProtocol, Shared, WriteHalf};
 use milena_security::sasl::{Credentials, SaslServer};
@@ -19,6 +18,7 @@ use milena_security::{Identity, Principal};
 use milena_tls::{HandshakeError, TlsAcceptor};
 
 use crate::admission::{Admission, admit};
+use crate::metrics::ListenerMetrics;
 use crate::reply::Answer;
 use crate::{ConnectionInfo, Reply, RequestMemory, Service, off_lane};
 use audit::{Audit, Rejection};
@@ -98,7 +98,7 @@ impl Authenticator {
     pub(crate) fn new(
         runtime: &Runtime,
         security: ListenerSecurity,
-        failed_logins: Counter,
+        metrics: Arc<ListenerMetrics>,
     ) -> Option<Arc<Authenticator>> {
         if security.tls.is_none() && security.sasl.is_none() {
             return None;
@@ -112,7 +112,7 @@ impl Authenticator {
             security,
             memory: RequestMemory::new(LOGIN_MEMORY_BYTES),
             computing: Arc::new(Semaphore::new(computing)),
-            audit: Audit::new(runtime, failed_logins),
+            audit: Audit::new(runtime, metrics),
         }))
     }
 
@@ -283,8 +283,6 @@ async fn api_versions(
         },
         Admission::Answer(reply) => reply,
         Admission::Refuse(reason) => Reply::Close { reason },
-        Admission::RefuseVersion(refused) => Reply::Close {
-            reason: refused.to_string(),
-        },
+        Admission::RefuseVersion(_) => unreachable!("every version of ApiVersions is answered"),
     }
 }

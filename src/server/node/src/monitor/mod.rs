@@ -131,8 +131,15 @@ impl Monitor {
             let jobs = jobs.clone();
             let parts = parts.with_now(|parts| parts.clone());
 
-            let collecting =
-                Box::pin(async move { offered::samples(&scraper.report(&parts).await) });
+            let collecting = Box::pin(async move {
+                let mut report = scraper.report(&parts).await;
+
+                // These are in no scrape, which may be open to everyone.
+                for listener in parts.listeners().await {
+                    listener.report_refusals(&mut report);
+                }
+                offered::samples(&report)
+            });
             Box::pin(async move { jobs.run(collecting).await.map_err(|(_, reason)| reason) })
         })
     }

@@ -45,3 +45,14 @@ pub(crate) struct Parts {
     /// The limits that the listeners of a role share, with the name of that role.
     pub(crate) limits: Vec<(&'static str, Limits)>,
 }
+
+impl Parts {
+    /// The metrics of the controller's listeners and of the broker's.
+    pub(super) async fn listeners(&self) -> Vec<Arc<ListenerMetrics>> {
+        let mut listeners = self.controller_listeners.clone();
+        if let Some(of_broker) = &self.broker_listeners {
+            listeners.extend(of_broker.with(|all| all.clone()).await.into_values());
+        }
+        listeners
+    }
+}

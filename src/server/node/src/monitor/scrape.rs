@@ -74,13 +74,8 @@ impl Scraper {
         if let Some(descriptors) = &parts.descriptors {
             descriptors.report_metrics(&mut report);
         }
-        for listener in &parts.controller_listeners {
+        for listener in parts.listeners().await {
             listener.report_metrics(&mut report);
-        }
-        if let Some(listeners) = &parts.broker_listeners {
-            for listener in listeners.with(|all| all.clone()).await.values() {
-                listener.report_metrics(&mut report);
-            }
         }
         if let Some(member) = &parts.member {
             member.metalog.report_metrics(&mut report);

@@ -1,5 +1,6 @@
 //! Follows the connections of all listeners: the times of their requests, and their software.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -48,7 +49,7 @@ static STEPS: [(Metric, Span); 6] = [
     (
         Metric::gauge(
             "kafka_network_requestmetrics_responsesendtimems",
-            "Milliseconds for sending a reply, and those that were sent with it.",
+            "Milliseconds for sending a reply.",
         ),
         |request| request.ended.since(request.collected),
     ),
@@ -134,6 +135,9 @@ impl Requests {
             *counts.entry(labels).or_default() += 1;
         }
 
+        // Clients choose these names, and a report keeps only its first series.
+        let mut counts = Vec::from_iter(counts);
+        counts.sort_by_key(|(_, count)| Reverse(*count));
         for (labels, count) in counts {
             report.add(&BY_SOFTWARE, &labels, count);
         }

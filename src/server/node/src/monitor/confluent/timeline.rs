@@ -31,7 +31,10 @@ pub(super) struct Timeline {
     /// `bytes_read` after a read, and its time.
     reads: VecDeque<(u64, Instant)>,
     unanswered: VecDeque<RequestTimes>,
-    sending: Vec<RequestTimes>,
+    bytes_collected: u64,
+    bytes_sent: u64,
+    /// `bytes_collected` after a reply, and its request.
+    sending: VecDeque<(u64, RequestTimes)>,
     queued_replies: i64,
 }
 
@@ -72,16 +75,21 @@ impl Timeline {
                 request.is_ready = true;
                 self.queued_replies += 1;
             }
-            Progress::Collected => {
+            Progress::Collected(bytes) => {
+                self.bytes_collected += bytes as u64;
                 let request = self.collect(now);
-                self.sending.push(request);
+                self.sending.push_back((self.bytes_collected, request));
             }
             Progress::Skipped => finish(RequestTimes {
                 ended: now,
                 ..self.collect(now)
             }),
-            Progress::Sent => {
-                for request in self.sending.drain(..) {
+            Progress::Sent(bytes) => {
+                self.bytes_sent += bytes as u64;
+                let complete = self
+                    .sending
+                    .partition_point(|(end, _)| *end <= self.bytes_sent);
+                for (_, request) in self.sending.drain(..complete) {
                     finish(RequestTimes {
                         ended: now,
                         ..request
@@ -132,9 +140,10 @@ mod tests {
             (6, Progress::Started(ApiKey::Produce)),
             (7, Progress::Sequenced(None)),
             (8, Progress::Ready),
-            (9, Progress::Collected),
+            (9, Progress::Collected(8)),
+            (9, Progress::Sent(7)),
             (10, Progress::Skipped),
-            (11, Progress::Sent),
+            (11, Progress::Sent(1)),
         ];
 
         let mut timeline = Timeline::default();
