@@ -114,10 +114,11 @@ fn the_last_leader_waits_longer_for_a_broker_that_sends_heartbeats() {
         world.start_reporting(broker, -1);
     }
 
-    for half_sessions in 1..=22 {
+    world.beat(world.heartbeat(2));
+    for half_sessions in 1..=20 {
         world.pass(SESSION / 2);
         world.beat(world.heartbeat(2));
-        let expected = (half_sessions == 22).then_some(1);
+        let expected = (half_sessions == 20).then_some(1);
         assert_eq!(world.report_end(1, (0, 100)), expected);
     }
 }

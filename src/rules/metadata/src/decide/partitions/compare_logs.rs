@@ -16,7 +16,7 @@ use crate::image::{Image, Partition, directory, online_directory};
 use crate::log_ends::{LogEnd, LogEnds};
 use crate::settings::Settings;
 
-/// For how many further sessions a broker that sends heartbeats may open its logs. Without a limit,
+/// For how many sessions a broker that sends heartbeats may open its logs. Without a limit,
 /// one with a disk that hangs would keep a partition from its last leader for ever.
 const OPENING_SESSIONS: u32 = 10;
 
@@ -26,9 +26,16 @@ pub(crate) struct LogComparison {
     reports: BTreeMap<NodeId, (BrokerEpoch, LogEnds)>,
     /// Until then, brokers that have registered may still be starting.
     starts_end_at: Instant,
-    /// The last heartbeat of each broker since that time was set.
-    heard_at: BTreeMap<NodeId, Instant>,
+    heartbeats: BTreeMap<NodeId, Heartbeats>,
     session_timeout: Duration,
+}
+
+/// When this controller has heard from one incarnation of a broker.
+#[derive(Debug)]
+struct Heartbeats {
+    epoch: BrokerEpoch,
+    first: Instant,
+    last: Instant,
 }
 
 impl LogComparison {
@@ -36,7 +43,6 @@ impl LogComparison {
     pub(crate) fn expect_reports(&mut self, settings: &Settings, now: Instant) {
         self.starts_end_at = now.after(settings.session_timeout);
         self.session_timeout = settings.session_timeout;
-        self.heard_at.clear();
     }
 
     /// Takes the `ends` in a heartbeat of `broker`, and elects the leaders that they confirm.
@@ -48,7 +54,19 @@ impl LogComparison {
         ends: LogEnds,
         now: Instant,
     ) -> Decision {
-        self.heard_at.insert(broker, now);
+        match self.heartbeats.get_mut(&broker) {
+            Some(heard) if heard.epoch == epoch => heard.last = now,
+            _ => {
+                self.heartbeats.retain(|id, _| image.broker(*id).is_some());
+                let heard = Heartbeats {
+                    epoch,
+                    first: now,
+                    last: now,
+                };
+                self.heartbeats.insert(broker, heard);
+            }
+        }
+
         if ends.0.is_empty() {
             self.reports.remove(&broker);
             return Decision::nothing();
@@ -151,10 +169,10 @@ impl LogComparison {
 
     /// Whether `broker` is alive, and still has time to open its logs.
     fn may_be_opening(&self, broker: NodeId, now: Instant) -> bool {
-        let heard_at = self.heard_at.get(&broker);
-        let is_alive = heard_at.is_some_and(|at| now < at.after(self.session_timeout));
-        let limit = self.session_timeout * OPENING_SESSIONS;
-        is_alive && now < self.starts_end_at.after(limit)
+        self.heartbeats.get(&broker).is_some_and(|heard| {
+            now < heard.last.after(self.session_timeout)
+                && now < heard.first.after(self.session_timeout * OPENING_SESSIONS)
+        })
     }
 }
 
