@@ -41,7 +41,8 @@ class Brokers(Servers):
     def milena(self, *arguments: str) -> str:
         return run([programs.milena(), *arguments, "-b", f"127.0.0.1:{self.ports[1]}"], check=arguments[0] != "doctor")
 
-    def create(self, replicas: list[int], min_isr: int) -> None:
+    def create(self, replicas: list[int], min_isr: int) -> str:
+        """Returns the topic's id."""
         topic = {
             "Name": "t",
             "NumPartitions": -1,
@@ -49,8 +50,10 @@ class Brokers(Servers):
             "Assignments": [{"PartitionIndex": 0, "BrokerIds": replicas}],
             "Configs": [{"Name": "min.insync.replicas", "Value": str(min_isr)}],
         }
-        assert not errors(self.ask("CreateTopics", Topics=[topic]))
+        created = self.ask("CreateTopics", Topics=[topic])
+        assert not errors(created)
         until("the topic exists", self.partition)
+        return str(created["Topics"][0]["TopicId"])
 
     def configure(self, kind: int, name: str, settings: Settings) -> None:
         configs = [{"Name": key, "Value": str(value)} for key, value in settings.items()]
@@ -170,22 +173,22 @@ def test_committed_records_that_two_old_volumes_lack_are_set_aside() -> None:
         assert cluster.rescued(2) == list(range(100, 200))
 
 
-def recreate_unnoticed(cluster: Brokers) -> None:
-    """Leaves brokers 2 and 3 down with the logs of an earlier topic `t`. Only broker 2 is eligible."""
+def recreate_unnoticed(cluster: Brokers) -> str:
+    """Leaves brokers 2 and 3 down with the logs of an earlier topic `t`, and only broker 2 eligible. Returns the new id."""
     cluster.create([2, 3], min_isr=1)
     cluster.write(range(1))
     cluster.processes[3].kill(signal.SIGTERM)
 
     cluster.processes[2].process.send_signal(signal.SIGSTOP)
     assert not errors(cluster.ask("DeleteTopics", Topics=[{"Name": "t"}], TimeoutMs=10_000))
-    cluster.create([2, 3], min_isr=1)
+    topic_id = cluster.create([2, 3], min_isr=1)
     cluster.processes[2].kill()
+    return topic_id
 
 
 def test_a_recreated_topic_gets_a_leader_if_a_snapshot_hides_the_deletion(server: str) -> None:
     with Brokers(server, nodes=3, settings={"metadata.log.max.record.bytes.between.snapshots": 1}) as cluster:
-        recreate_unnoticed(cluster)
-        topic_id = cluster.ask("Metadata", Topics=[{"Name": "t"}])["Topics"][0]["TopicId"]
+        topic_id = recreate_unnoticed(cluster)
         snapshot = until("a snapshot has the new topic", lambda: cluster.snapshot_with(base64.urlsafe_b64decode(f"{topic_id}==")))
 
         # Broker 2 would fetch this snapshot once the controller has deleted the records before it.

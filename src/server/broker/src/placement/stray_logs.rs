@@ -204,6 +204,18 @@ impl StrayLogs {
                 self.removal.delete_later(log_directory, &dir).await?;
                 Outcome::Removed
             }
+            RootEntry::Log(id)
+                if !self.deleted.contains(&id) && self.is_presumed_deleted(image, &dir, id) =>
+            {
+                let aside = self.removal.set_aside(log_directory, &dir).await?;
+                tracing::warn!(
+                    directory,
+                    "`{dir}` belongs to topic id {id}, so its topic is presumed to have been \
+                     created again, and the partition starts empty. The old log is kept as \
+                     `{aside}`: `milena cluster aside read` prints its records"
+                );
+                Outcome::Removed
+            }
             RootEntry::Log(id) => {
                 let aside = self.removal.set_aside(log_directory, &dir).await?;
                 tracing::warn!(
@@ -212,6 +224,14 @@ impl StrayLogs {
                      it is kept as `{aside}` and not served; delete it if you do not need it"
                 );
                 Outcome::Removed
+            }
+            RootEntry::Stray if names::is_rescue_dir(&dir) => {
+                tracing::warn!(
+                    directory,
+                    "`{dir}` may have the last copy of committed records that a leader lacked: \
+                     `milena cluster aside read` prints them"
+                );
+                Outcome::Left
             }
             RootEntry::Stray => {
                 tracing::warn!(

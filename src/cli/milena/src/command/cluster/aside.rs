@@ -108,7 +108,9 @@ fn read(paths: &[PathBuf]) -> Result<(), Problem> {
     let mut printer = Printer::default();
     for path in paths {
         let files = segments(path)?;
-        if files.is_empty() {
+        // A pattern may match an emptied stray directory beside those with records.
+        let may_be_empty = paths.len() > 1 && is_stray_dir(name_of(path));
+        if files.is_empty() && !may_be_empty {
             return Err(format!("{} has nothing that is set aside", path.display()));
         }
         for file in files {
