@@ -244,13 +244,19 @@ fn check_aws_profiles(environment: &Environment) -> Result<(), String> {
 
         let bytes = match std::fs::read(&path) {
             Ok(bytes) => bytes,
+            // The tools of AWS take a missing file for an empty one, but they expand a tilde.
+            Err(error)
+                if error.kind() == std::io::ErrorKind::NotFound && !path.starts_with('~') =>
+            {
+                continue;
+            }
             Err(error) if environment.contains_key(variable) => {
                 return Err(format!(
                     "{variable} names {path}, which cannot be read ({error}): set it to /dev/null \
                      to log in with the role of this machine"
                 ));
             }
-            // A service often has no home, or may not enter it.
+            // A service often may not enter its home.
             Err(_) => continue,
         };
 

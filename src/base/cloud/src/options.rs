@@ -167,7 +167,6 @@ impl Cloud {
         let has_any = |names: &[&str]| names.iter().any(|name| options.contains_key(*name));
         let has_credentials = has_any(self.credentials);
         let has_endpoint = has_any(self.endpoints);
-        let has_region = has_any(&["aws_default_region"]);
         let has_encryption = has_any(&[ENCRYPTION]);
 
         for (variable, value) in environment {
@@ -184,13 +183,12 @@ impl Cloud {
             let asks_for_encryption = name == ENCRYPTION || name == "aws_sse_kms_key_id";
             if is_foreign && asks_for_encryption && !has_encryption {
                 return Err(format!(
-                    "{variable} has no effect on a store with its own keys: unset it, or give the \
-                     store the option `{ENCRYPTION}`"
+                    "{variable} has no effect on a store with its own keys: move it into the \
+                     options of the stores that need it"
                 ));
             }
 
-            let is_replaced = (has_endpoint && self.endpoints.contains(&name.as_str()))
-                || (has_region && name == "aws_region");
+            let is_replaced = has_endpoint && self.endpoints.contains(&name.as_str());
             if !is_foreign && !is_replaced {
                 options.entry(name).or_insert_with(|| value.clone());
             }
@@ -293,10 +291,10 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn an_explicit_default_region_replaces_the_region_of_the_environment() {
+    fn an_empty_session_token_is_not_sent() {
         assert_eq!(
-            options("access_key_id=ours default_region=south token="),
-            Ok(pairs("aws_access_key_id=ours aws_default_region=south"))
+            options("access_key_id=ours token="),
+            Ok(pairs("aws_access_key_id=ours aws_region=north"))
         );
     }
 
