@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use milena_client::{
     AclBinding, AclFilter, Bytes, Client, ErrorCode, FetchOptions, Header, NewTopic, Operation,
-    PatternType, Permission, ProduceError, Producer, ProducerConfig, ProducerRecord, Record,
-    ResourceType,
+    PatternType, ProduceError, Producer, ProducerConfig, ProducerRecord, Record, ResourceType,
 };
 use milena_mirror_requests::{Error, Result};
 use milena_mirror_rules::{PartitionReport, TopicReport};
@@ -95,12 +94,14 @@ async fn copy_acls(client: &Client, tail: &Tail) -> Result<()> {
         let is_missing = acl.resource_type == ResourceType::Topic
             && acl.applies_to(tail.topic.as_str())
             && !acl.applies_to(tail.saved_in.as_str());
-        // A denial of writing often fences the old topic, and would stop the saving.
+
+        // Other denials would stop the saving, and other grants would let clients delete the tail.
         let concerns_reading = matches!(acl.operation, Operation::Read | Operation::All);
-        if is_missing && (concerns_reading || acl.permission == Permission::Allow) {
+        if is_missing && concerns_reading {
             copies.push(AclBinding {
                 name: tail.saved_in.to_string(),
                 pattern_type: PatternType::Literal,
+                operation: Operation::Read,
                 ..acl
             });
         }
