@@ -118,6 +118,17 @@ def _is_downgrade_with_member_behind(scene: Scene) -> bool:
     return epochs != {scene.earlier[-1].get(f"{group}.GroupEpoch")} and f"{group}.GroupEpoch" in scene.earlier[-1]
 
 
+def _targets(facts: Facts) -> dict[bool, list[int]]:
+    """The partitions of "a" in the targets, by whether their members subscribe to it."""
+    group = "state.Consumer.Groups[g]"
+    targets: dict[bool, list[int]] = {}
+    for id in facts[f"{group}.Members"]:
+        member = _below(facts, f"{group}.Members[{id}].")
+        is_subscriber = "a" in member["SubscribedTopicNames"]
+        targets.setdefault(is_subscriber, []).extend(member.get("TargetAssignment.TopicPartitions[a].Partitions", []))
+    return targets
+
+
 def _is_upgrade_with_wrong_targets(scene: Scene) -> bool:
     """Whether only Milena raises the epoch at an upgrade, and Kafka's targets do not fit the subscriptions to "a"."""
     group = "state.Consumer.Groups[g]"
@@ -126,18 +137,12 @@ def _is_upgrade_with_wrong_targets(scene: Scene) -> bool:
     if not was_classic or scene.milena.get(f"{group}.GroupEpoch") != generation + 1:
         return False
 
-    targets: dict[bool, list[int]] = {}
-    for id in scene.kafka[f"{group}.Members"]:
-        member = _below(scene.kafka, f"{group}.Members[{id}].")
-        is_subscriber = "a" in member["SubscribedTopicNames"]
-        targets.setdefault(is_subscriber, []).extend(member.get("TargetAssignment.TopicPartitions[a].Partitions", []))
+    targets = _targets(scene.kafka)
     return bool(targets.get(False)) or (True in targets and sorted(targets[True]) != [0, 1])
 
 
-def _kafka_assigns_nothing_to_subscribers(scene: Scene) -> bool:
-    members = _below(scene.kafka, "state.Consumer.Groups[g].Members[")
-    has_subscriber = any("a" in value for path, value in members.items() if path.endswith(".SubscribedTopicNames"))
-    return has_subscriber and not any(value for path, value in members.items() if ".TargetAssignment." in path)
+def _only_milena_assigns_all(scene: Scene) -> bool:
+    return not any(_targets(scene.kafka).values()) and sorted(_targets(scene.milena).get(True, [])) == [0, 1]
 
 
 def _is_static_member_stripped(scene: Scene) -> bool:
@@ -303,7 +308,7 @@ LISTED = [
         "a member that joins a KIP-848 group without a subscription",
         r"^beat state.Consumer.*TargetAssignment.TopicPartitions: kafka \[\]",
         after=r"wants=''[^;]*$",
-        only_if=_kafka_assigns_nothing_to_subscribers,
+        only_if=_only_milena_assigns_all,
         parts=True,
     ),
     Known(
