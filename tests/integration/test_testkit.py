@@ -199,8 +199,8 @@ def test_a_group_that_read_nothing_learns_that_it_began_at_the_end(milena_broker
     with Consumer({"bootstrap.servers": milena_broker.bootstrap, "group.id": "billing"}) as consumer:
         consumer.subscribe(["orders"])
         until("the assignment", lambda: consumer.poll(0.1) is None and consumer.assignment())
-        assert "began at the end" in run(explain, check=False)
-    assert "began at the end" in run(explain, check=False)
+        assert "begin at the end" in run(explain, check=False)
+    assert "begin at the end" in run(explain, check=False)
 
     assert read_in_a_group(milena_broker.bootstrap) == b"tea"
     assert "a lag of 0 records; the cause" in run(explain, check=False)

@@ -79,8 +79,8 @@ pub(crate) fn summary(facts: &GroupFacts) -> String {
         count(facts.lag, "record"),
     );
     if facts.is_new {
-        state += "; it has no committed offset, so it began at the end of its topics, unless its \
-                  consumers set auto.offset.reset=earliest";
+        state += "; it has no committed offset, so its consumers begin at the end of their topics, \
+                  unless they set auto.offset.reset=earliest";
     }
 
     match rebalance_cause(&facts.history) {
