@@ -101,7 +101,7 @@ pub enum Command {
     Kubernetes(kubernetes::Task),
     /// Print a random id for a cluster or a directory
     RandomUuid,
-    /// Create, list, describe and change topics; add partitions, show offsets, delete records
+    /// Create, list, describe and change topics; show offsets, delete records
     Topic(topic::Topic),
     /// List and manage brokers; show the controllers' quorum and change its voters
     Cluster(cluster::Cluster),
@@ -148,7 +148,7 @@ pub enum Command {
     /// Query topics with SQL; create streams, tables and persistent queries
     #[cfg(feature = "sql")]
     Sql(sql::Sql),
-    /// Create, validate, pause, restart and delete connectors; show their states, logs and offsets
+    /// Capture a database; create and manage connectors, and show their states and logs
     #[cfg(feature = "connect")]
     Connector(connector::Connector),
     /// Print the script with which a shell completes commands and options
