@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 
 use milena_types::{NodeId, Timestamp, TopicName};
 
-const SAMPLES_MAX: usize = 300;
+const SAMPLES_MAX: usize = 180;
+const COARSE_STEP_MS: i64 = 5000;
 /// Further series have no plot.
 const SERIES_MAX: usize = 50_000;
 
@@ -29,14 +30,39 @@ pub enum Series {
 /// are idle, and have one entry.
 type Changes = VecDeque<(Timestamp, Option<f64>)>;
 
+/// The newest samples, and before them one for every few seconds.
 #[derive(Default)]
-pub struct History {
+pub struct Plots {
+    fine: History,
+    coarse: History,
+}
+
+impl Plots {
+    pub fn add(&mut self, time: Timestamp, values: BTreeMap<Series, f64>) {
+        let last = self.coarse.times.back();
+        if last.is_none_or(|last| last.get() / COARSE_STEP_MS != time.get() / COARSE_STEP_MS) {
+            self.coarse.add(time, values.clone());
+        }
+        self.fine.add(time, values);
+    }
+
+    /// The known values with their times, oldest first.
+    pub fn points(&self, series: &Series) -> Vec<(i64, f64)> {
+        let mut points = self.coarse.points(series);
+        points.retain(|(time, _)| *time < self.fine.times[0].get());
+        points.extend(self.fine.points(series));
+        points
+    }
+}
+
+#[derive(Default)]
+struct History {
     times: VecDeque<Timestamp>,
     series: BTreeMap<Series, Changes>,
 }
 
 impl History {
-    pub fn add(&mut self, time: Timestamp, mut values: BTreeMap<Series, f64>) {
+    fn add(&mut self, time: Timestamp, mut values: BTreeMap<Series, f64>) {
         // The clock was set back.
         if self.times.back().is_some_and(|last| *last >= time) {
             *self = History::default();
@@ -65,8 +91,7 @@ impl History {
         }
     }
 
-    /// The known values with their times, oldest first.
-    pub fn points(&self, series: &Series) -> Vec<(i64, f64)> {
+    fn points(&self, series: &Series) -> Vec<(i64, f64)> {
         let Some(changes) = self.series.get(series) else {
             return Vec::new();
         };
@@ -98,6 +123,20 @@ mod tests {
     }
 
     #[test]
+    fn a_sample_each_second_still_covers_fifteen_minutes() {
+        let mut plots = Plots::default();
+        for second in 0..1000 {
+            plots.add(Timestamp(second * 1000), [(RATE, 1.0)].into());
+        }
+
+        let seconds = Vec::from_iter(plots.points(&RATE).iter().map(|(time, _)| time / 1000));
+        assert_eq!(
+            seconds,
+            Vec::<i64>::from_iter((100..820).step_by(5).chain(820..1000))
+        );
+    }
+
+    #[test]
     fn an_unknown_value_has_no_point() {
         let history = history_of([None, Some(1.0), Some(1.0), None, Some(2.0)]);
         assert_eq!(history.points(&RATE), [(1, 1.0), (2, 1.0), (4, 2.0)]);
@@ -106,7 +145,7 @@ mod tests {
     #[test]
     fn old_samples_and_series_that_have_ended_are_forgotten() {
         let growing = history_of((0..500).map(|value| Some(f64::from(value))));
-        assert_eq!(growing.points(&RATE)[0], (200, 200.0));
+        assert_eq!(growing.points(&RATE)[0], (320, 320.0));
         assert_eq!(growing.series[&RATE].len(), SAMPLES_MAX);
 
         let idle = history_of([Some(0.0); 500]);

@@ -9,7 +9,7 @@ use milena_client::{Client, ClientError, Cluster, GroupFilter, OffsetSpec};
 use milena_runtime::{Lane, Runtime, Shared, Signal, Task};
 use milena_types::{Instant, Isolation, NodeId, Offset, TopicName, TopicPartition};
 
-use crate::history::{History, Scope, Series};
+use crate::history::{Plots, Scope, Series};
 
 const INTERVAL: Duration = Duration::from_secs(5);
 /// On a large cluster, the pause after a sample is this many times as long as the sample took.
@@ -64,7 +64,7 @@ struct State {
     /// `None` while the sampler rests.
     last_use: Option<Instant>,
     latest: Option<Arc<Sample>>,
-    history: History,
+    history: Plots,
 }
 
 pub struct Sampler {
