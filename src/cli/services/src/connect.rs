@@ -8,6 +8,7 @@ use milena_client::HostPort;
 use milena_config::{Endpoint, HttpConfig, Origin, Setting, Settings, parse_set};
 use milena_connect::{Worker, WorkerConfig};
 use milena_host::Host;
+use milena_node::services;
 use milena_runtime::{Runtime, select};
 use milena_terminal::input::sources::{self, LocalSources};
 use milena_terminal::{Problem, output};
@@ -60,8 +61,8 @@ fn worker_config(
 }
 
 /// The worker of a node: the file that `milena.connect.config` names, with the node's listeners and
-/// HTTP settings.
-pub(crate) fn of_node(node: &Settings) -> Result<WorkerConfig, Problem> {
+/// HTTP settings. `is_protected`: whether the node demands logins.
+pub(crate) fn of_node(node: &Settings, is_protected: bool) -> Result<WorkerConfig, Problem> {
     let http = HttpConfig::new(node).map_err(|error| error.to_string())?;
     let mut settings = sources::read_settings(http.connect_config.as_deref())?;
     settings.retain(|setting| setting.key != "listeners");
@@ -76,8 +77,10 @@ pub(crate) fn of_node(node: &Settings) -> Result<WorkerConfig, Problem> {
         });
     }
 
-    // Converters get the address alone. The node's login would let any connector change schemas.
-    let registry = child::sibling_url(&http, &http.registry, None);
+    // Converters can use only an open registry by default. Lending them the node's login would let
+    // any connector change schemas.
+    let is_open = !is_protected && http.tls.is_none() && http.users.is_empty();
+    let registry = child::sibling_url(&http, &http.registry, None).filter(|_| is_open);
     let mut config = worker_config(settings, registry.map(|url| url.to_string()))?;
     config.listeners = http.connect;
     Ok(config)
@@ -87,7 +90,11 @@ impl RunConnect {
     async fn config(self, runtime: &Runtime) -> Result<WorkerConfig, Problem> {
         let mut config = if self.child {
             let parent = child::attach_to_parent()?;
-            let mut config = of_node(&parent.settings)?;
+            let is_protected = parent
+                .login
+                .as_ref()
+                .is_some_and(|node| services::is_protected(&node.config));
+            let mut config = of_node(&parent.settings, is_protected)?;
             config.own_secrets.extend(parent.own_secrets);
 
             if let Some(node) = parent.login {

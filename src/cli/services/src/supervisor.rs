@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use milena_access::open_address;
 use milena_backup::Archive;
-use milena_config::{Endpoint, HttpConfig, ServerConfig, Settings};
+use milena_config::{Endpoint, HttpConfig, ServerConfig};
 use milena_machine::exponential_backoff;
 use milena_node::Node;
 use milena_node::services::{self, ServiceListeners};
@@ -58,7 +58,7 @@ struct Service {
     title: &'static str,
     addresses: fn(&HttpConfig) -> &[Endpoint],
     /// Finds wrong settings before the node starts. It fails if this build lacks the service.
-    check: fn(&Settings) -> Result<(), Problem>,
+    check: fn(&ServerConfig) -> Result<(), Problem>,
 }
 
 impl Service {
@@ -84,7 +84,9 @@ const SERVICES: &[Service] = &[
         title: "the Connect worker",
         addresses: |http| &http.connect,
         #[cfg(feature = "connect")]
-        check: |settings| crate::connect::of_node(settings).map(drop),
+        check: |node| {
+            crate::connect::of_node(&node.settings, services::is_protected(node)).map(drop)
+        },
         #[cfg(not(feature = "connect"))]
         check: |_| Err(milena_terminal::missing_feature("connect")),
     },
@@ -93,7 +95,7 @@ const SERVICES: &[Service] = &[
         title: "the SQL server",
         addresses: |http| &http.sql,
         #[cfg(feature = "sql")]
-        check: |settings| crate::sql_server::of_node(settings, None).map(drop),
+        check: |node| crate::sql_server::of_node(&node.settings, None).map(drop),
         #[cfg(not(feature = "sql"))]
         check: |_| Err(milena_terminal::missing_feature("sql")),
     },
@@ -169,8 +171,7 @@ impl Companions {
                 continue;
             }
 
-            (service.check)(&config.settings)
-                .map_err(|error| format!("{}: {error}", service.title))?;
+            (service.check)(config).map_err(|error| format!("{}: {error}", service.title))?;
 
             let open = open_address(&config.http, services::is_protected(config), addresses);
             if let Some(address) = open

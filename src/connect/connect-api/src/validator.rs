@@ -12,11 +12,17 @@ pub trait Validator: Send + Sync {
     /// Tries the configuration against the other system, and changes nothing there.
     ///
     /// The worker calls it for a request to validate, and only if it has found no other problem.
-    /// It also calls it when a task waits long, to tell a slow system from a lost one.
     /// The context has no offsets. The worker drops the future if it takes too long.
     fn validate(&self, context: Context) -> BoxFuture<'static, Vec<Problem>> {
         let _ = context;
         Box::pin(async { Vec::new() })
+    }
+
+    /// Opens a new connection, and does nothing that a lock could hold up. The worker calls it while
+    /// a task waits long, to tell a slow system from a lost one.
+    fn log_in(&self, context: Context) -> BoxFuture<'static, crate::Result<()>> {
+        let _ = context;
+        Box::pin(async { Ok(()) })
     }
 
     /// What a new connector with a valid configuration would run into, or do to the other system.

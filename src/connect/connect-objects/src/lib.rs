@@ -14,7 +14,7 @@ mod time;
 
 use std::sync::Arc;
 
-use milena_connect_api::{BoxFuture, Config, Context, Open, Plugin, Problem, Validator};
+use milena_connect_api::{BoxFuture, Config, Context, Open, Plugin, Problem, Result, Validator};
 
 use crate::bucket::Bucket;
 use crate::settings::Flavor;
@@ -56,6 +56,16 @@ impl Validator for Flavor {
             Flavor::Confluent => "io.confluent.connect.s3.S3SinkConnector",
             Flavor::Aiven => "io.aiven.kafka.connect.s3.AivenKafkaConnectS3SinkConnector",
         }
+    }
+
+    fn log_in(&self, context: Context) -> BoxFuture<'static, Result<()>> {
+        let keys = self.bucket_keys();
+        let config = self.complete(&context.config);
+        Box::pin(async move {
+            Bucket::open(&context.runtime, keys, &config)
+                .await
+                .map(drop)
+        })
     }
 
     fn validate(&self, context: Context) -> BoxFuture<'static, Vec<Problem>> {

@@ -20,6 +20,15 @@ impl Validator for SearchValidator {
         self.class
     }
 
+    fn log_in(&self, context: Context) -> BoxFuture<'static, Result<(), Error>> {
+        let flavor = self.flavor;
+        Box::pin(async move {
+            let settings = Settings::read(flavor, &context.config)?;
+            let mut service = Service::new(&context.runtime, &settings, 0);
+            service.get("/").await.map(drop)
+        })
+    }
+
     fn validate(&self, context: Context) -> BoxFuture<'static, Vec<Problem>> {
         let flavor = self.flavor;
         Box::pin(async move { try_out(flavor, context).await.err().into_iter().collect() })

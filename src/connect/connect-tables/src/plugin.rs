@@ -4,7 +4,7 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use milena_connect_api::{
-    BoxFuture, Config, Context, Open, Opening, Plugin, Problem, Sink, Validator,
+    BoxFuture, Config, Context, Open, Opening, Plugin, Problem, Result, Sink, Validator,
 };
 
 use crate::keys::Flavor;
@@ -22,6 +22,9 @@ pub trait Database: Send + Sync + 'static {
 
     /// What a request to validate finds at the server.
     fn validate(flavor: Flavor, context: Context) -> BoxFuture<'static, Vec<Problem>>;
+
+    /// Opens a connection, and closes it.
+    fn log_in(flavor: Flavor, context: Context) -> BoxFuture<'static, Result<()>>;
 
     fn open(flavor: Flavor, context: Context) -> Opening<dyn Sink>;
 }
@@ -65,6 +68,10 @@ impl<D: Database> Validator for SinkValidator<D> {
 
     fn validate(&self, context: Context) -> BoxFuture<'static, Vec<Problem>> {
         D::validate(self.0, context)
+    }
+
+    fn log_in(&self, context: Context) -> BoxFuture<'static, Result<()>> {
+        D::log_in(self.0, context)
     }
 
     fn reads(&self, key: &str, config: &Config) -> bool {

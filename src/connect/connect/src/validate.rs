@@ -15,7 +15,6 @@ use crate::topic_creation::{TopicCreation, whole_match};
 
 /// This is less than clients wait for an answer.
 const TRY_TIMEOUT: Duration = Duration::from_secs(20);
-const CAUTIONS_TIMEOUT: Duration = Duration::from_secs(10);
 const NAME_BYTES_MAX: usize = 255;
 
 /// All problems, with variables in place of provided values.
@@ -103,13 +102,35 @@ pub(crate) async fn cautions(worker: &Inner, plugin: &Plugin, config: &Config) -
 
     let cautions = match worker
         .runtime
-        .timeout(CAUTIONS_TIMEOUT, validator.cautions(context))
+        .timeout(TRY_TIMEOUT, validator.cautions(context))
         .await
     {
         Ok(found) => found.unwrap_or_else(|error| vec![error.to_string()]),
-        Err(_) => vec!["The connector's system was too slow for all checks".to_owned()],
+        Err(_) => vec!["The connector's system was too slow for all checks; try again".to_owned()],
     };
     Vec::from_iter(cautions.iter().map(|text| resolved.secrets.hide(text)))
+}
+
+/// Why a new login to the connector's system fails, if it does.
+pub(crate) async fn login_failure(
+    worker: &Inner,
+    plugin: &Plugin,
+    config: &Config,
+) -> Option<String> {
+    let validator = worker.plugins.validator(plugin)?;
+    let resolved = worker.config.providers.fetch(&worker.runtime, config).await;
+    let context = trial_context(worker, plugin, config, resolved.config);
+
+    match worker
+        .runtime
+        .timeout(TRY_TIMEOUT, validator.log_in(context))
+        .await
+    {
+        Ok(result) => result
+            .err()
+            .map(|error| resolved.secrets.hide(&error.to_string())),
+        Err(_) => Some(format!("no answer within {} s", TRY_TIMEOUT.as_secs())),
+    }
 }
 
 fn trial_context(worker: &Inner, plugin: &Plugin, written: &Config, resolved: Config) -> Context {

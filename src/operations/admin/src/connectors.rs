@@ -137,14 +137,12 @@ impl Worker {
             return None;
         }
 
-        let slot = config["slot.name"]
-            .as_str()
-            .unwrap_or("debezium")
-            .trim()
-            .replace('\'', "''");
+        let text = |key: &str| config[key].as_str().map(str::trim);
+        let slot = text("slot.name").unwrap_or("debezium").replace('\'', "''");
+        let publication = text("publication.name").unwrap_or("dbz_publication");
         Some(format!(
-            "Postgres keeps the replication slot, and all WAL from now on. Unless another connector \
-             needs the slot, run `SELECT pg_drop_replication_slot('{slot}')`."
+            "Without the connector, Postgres keeps all new WAL until you run \
+             `SELECT pg_drop_replication_slot('{slot}')`. The publication {publication} stays too."
         ))
     }
 

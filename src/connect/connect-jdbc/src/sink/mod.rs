@@ -10,7 +10,7 @@ mod values;
 
 use milena_connect_api::{BoxFuture, Config, Context, Error, Opening, Problem, Sink};
 use milena_connect_postgres::Postgres;
-use milena_connect_tables::keys::Flavor;
+use milena_connect_tables::keys::{Flavor, invalid};
 use milena_connect_tables::parameters::Judge;
 use milena_connect_tables::plugin::Database;
 use milena_connect_tables::settings::Settings;
@@ -46,6 +46,18 @@ impl Database for ByUrl {
             Ok(Vendor::MySql) => Box::pin(try_out(flavor, context)),
             _ => Postgres::validate(flavor, context),
         }
+    }
+
+    fn log_in(flavor: Flavor, context: Context) -> BoxFuture<'static, Result<(), Error>> {
+        Box::pin(async move {
+            match Vendor::of(&context.config)? {
+                Vendor::Postgres => Postgres::log_in(flavor, context).await,
+                Vendor::MySql => {
+                    let mut settings = Settings::read(flavor, &context.config).map_err(invalid)?;
+                    Server::connect(&mut settings, &context).await.map(drop)
+                }
+            }
+        })
     }
 
     fn open(flavor: Flavor, context: Context) -> Opening<dyn Sink> {

@@ -82,6 +82,13 @@ impl Validator for SourceValidator {
         self.0
     }
 
+    fn log_in(&self, context: Context) -> BoxFuture<'static, Result<()>> {
+        Box::pin(async move {
+            let settings = Settings::read(&context.config)?;
+            connect(&settings, &context).await.map(drop)
+        })
+    }
+
     fn validate(&self, context: Context) -> BoxFuture<'static, Vec<Problem>> {
         Box::pin(async move { try_out(context).await.err().into_iter().collect() })
     }

@@ -18,6 +18,13 @@ impl Validator for SourceValidator {
         CLASS
     }
 
+    fn log_in(&self, context: Context) -> BoxFuture<'static, Result<()>> {
+        Box::pin(async move {
+            let settings = Settings::read(&context.config).map_err(invalid)?;
+            Server::open(&context.runtime, &settings).await.map(drop)
+        })
+    }
+
     fn validate(&self, context: Context) -> BoxFuture<'static, Vec<Problem>> {
         Box::pin(async move {
             let settings = match Settings::read(&context.config) {

@@ -76,6 +76,10 @@ impl plugin::Database for Postgres {
         })
     }
 
+    fn log_in(flavor: Flavor, context: Context) -> BoxFuture<'static, Result<()>> {
+        Box::pin(async move { connect(flavor, &context).await.map(drop) })
+    }
+
     fn open(flavor: Flavor, context: Context) -> Opening<dyn Sink> {
         Box::pin(open(flavor, context))
     }

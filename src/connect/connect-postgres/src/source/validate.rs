@@ -22,13 +22,22 @@ impl Validator for SourceValidator {
         CLASS
     }
 
+    fn log_in(&self, context: Context) -> BoxFuture<'static, Result<()>> {
+        Box::pin(async move {
+            let settings = Settings::read(&context.config).map_err(crate::invalid)?;
+            session::for_queries(&context.runtime, &settings)
+                .await
+                .map(drop)
+        })
+    }
+
     fn validate(&self, context: Context) -> BoxFuture<'static, Vec<Problem>> {
         Box::pin(async move {
             let settings = match Settings::read(&context.config) {
                 Ok(settings) => settings,
                 Err(problems) => return problems,
             };
-            let Err(error) = log_in(&context.runtime, &settings).await else {
+            let Err(error) = try_logins(&context.runtime, &settings).await else {
                 return Vec::new();
             };
 
@@ -53,7 +62,7 @@ impl Validator for SourceValidator {
     }
 }
 
-async fn log_in(runtime: &Runtime, settings: &Settings) -> Result<()> {
+async fn try_logins(runtime: &Runtime, settings: &Settings) -> Result<()> {
     session::for_queries(runtime, settings).await?;
     if settings.capture.snapshot.then_streams {
         session::for_replication(runtime, settings).await?;
@@ -76,11 +85,12 @@ async fn cautions(context: Context) -> Result<Vec<String>> {
         return Ok(cautions);
     }
 
-    let slot = slot::find(&mut connection, &settings).await?;
-    if slot.is_some_and(|slot| slot.is_active) {
+    // An idle slot may belong to a connector that is paused. A second reader would take its changes.
+    let slot = &settings.slot.name;
+    if slot::find(&mut connection, &settings).await?.is_some() {
         cautions.push(format!(
-            "Another client reads the replication slot {}; each connector needs its own slot.name",
-            settings.slot.name
+            "The replication slot {slot} exists already, and each connector needs its own slot.name. \
+             If no other connector uses it, run `SELECT pg_drop_replication_slot('{slot}')`"
         ));
     }
 

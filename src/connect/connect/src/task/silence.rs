@@ -19,6 +19,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 pub(super) async fn watch<T>(task: &Task, call: impl Future<Output = Result<T>>) -> Result<T> {
     let plugins = &task.worker.plugins;
     let plugin = plugins.of(&task.connector.config).map_err(Error::Fatal)?;
+    // Each built-in connector that talks to a server has a validator.
     if plugins.validator(plugin).is_none() {
         return call.await;
     }
@@ -46,15 +47,20 @@ async fn report(task: &Task, plugin: &Plugin, was_reported: &mut bool) {
     let mut is_lost = false;
     loop {
         task.runtime().sleep(PATIENCE).await;
-        let problems = Box::pin(validate::try_out(worker, plugin, &task.connector.config)).await;
+        let failure = Box::pin(validate::login_failure(
+            worker,
+            plugin,
+            &task.connector.config,
+        ))
+        .await;
         let waiting = format!(
             "has waited {} s for an answer",
             clock.now().since(started).as_secs()
         );
         *was_reported = true;
 
-        if let Some(problem) = problems.first() {
-            let reason = format!("{waiting}, and a new login fails: {}", problem.message);
+        if let Some(failure) = &failure {
+            let reason = format!("{waiting}, and a new login fails: {failure}");
             if !is_lost {
                 task.warn(&reason);
             }
@@ -67,6 +73,6 @@ async fn report(task: &Task, plugin: &Plugin, was_reported: &mut bool) {
             task.set_state(Phase::Running, None);
             task.set_progress(&waiting);
         }
-        is_lost = !problems.is_empty();
+        is_lost = failure.is_some();
     }
 }

@@ -25,9 +25,16 @@ pub(super) async fn run(runtime: &Runtime, api: &Api, database: &Database) -> Re
 
     let validation = worker.validate(&config).await.map_err(explain)?;
     let objections = show::objections(&validation);
-    if !objections.is_empty() {
+    let is_valid = validation["error_count"] == 0;
+    let is_accepted = is_valid && (objections.is_empty() || database.force);
+    if !is_accepted {
         objections.iter().for_each(output::problem);
-        return Err("nothing was created".to_owned());
+        let advice = if is_valid {
+            "; fix that, choose another --table or --name, or add --force"
+        } else {
+            ""
+        };
+        return Err(format!("nothing was created{advice}"));
     }
     show::warnings(&validation);
 
@@ -49,6 +56,9 @@ pub(super) async fn run(runtime: &Runtime, api: &Api, database: &Database) -> Re
     output::progress(format_args!(
         "created {name}; it goes on if you press Ctrl-C"
     ));
+    if let Some(warning) = worker.left_behind(name).await {
+        output::progress(warning);
+    }
 
     follow_snapshot(runtime, api, name).await?;
     let topics = worker.topics(name).await;

@@ -18,6 +18,9 @@ const MALFORMED: &str = "expected postgres://USER[:PASSWORD]@HOST[:PORT]/DATABAS
 /// The name of a slot has at most 63 bytes, and begins with `milena_`.
 const NAME_BYTES_MAX: usize = 56;
 
+/// The parameters of a Postgres URL. The variable `PG` + NAME is the default of each, as for psql.
+const POSTGRES_TLS: [&str; 4] = ["sslmode", "sslrootcert", "sslcert", "sslkey"];
+
 /// What to capture.
 #[derive(Args)]
 pub struct Database {
@@ -33,6 +36,9 @@ pub struct Database {
     /// A setting of the source; an empty value removes it. May be given several times
     #[arg(long = "set", value_name = "KEY=VALUE")]
     settings: Vec<String>,
+    /// Go on although the slot exists, or a table is missing or has no key
+    #[arg(long)]
+    pub force: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -98,6 +104,11 @@ impl Database {
                 set("slot.name", &format!("milena_{name}"));
                 set("publication.name", &format!("milena_{name}"));
                 set("publication.autocreate.mode", "filtered");
+
+                for name in POSTGRES_TLS {
+                    let value = LocalSources.variable(&format!("PG{}", name.to_uppercase()));
+                    set(&format!("database.{name}"), &value.unwrap_or_default());
+                }
             }
             Vendor::MySql => {
                 set(
@@ -119,7 +130,7 @@ impl Database {
             let (name, value) = parameter.split_once('=').ok_or(MALFORMED)?;
             let value = decode(value).ok_or(MALFORMED)?;
             match (login.vendor, name) {
-                (Vendor::Postgres, "sslmode" | "sslrootcert" | "sslcert" | "sslkey") => {
+                (Vendor::Postgres, _) if POSTGRES_TLS.contains(&name) => {
                     set(&format!("database.{name}"), &value);
                 }
                 (Vendor::MySql, "ssl-mode") => set("database.ssl.mode", &value.to_lowercase()),
