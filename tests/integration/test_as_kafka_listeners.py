@@ -152,6 +152,9 @@ def test_a_half_renewed_store_leaves_the_other_listeners_alone(server: str, keys
 
         if not node.kafkas:
             until("the log has the reason", lambda: "does not belong to its certificate" in node.log())
+            doctor = [node.binary, "doctor", "-b", node.bootstrap()]
+            until("doctor names the listener", lambda: "listener HALF of broker 1 cannot be used" in run(doctor, check=False))
+
             shutil.copy(keys / "valid.pem", store)
             until("the corrected store is used", serves)
 

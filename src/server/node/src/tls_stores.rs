@@ -47,7 +47,10 @@ impl TlsStores {
     pub(crate) async fn expiries(&self) -> BTreeMap<&str, Expiry> {
         let mut all = BTreeMap::new();
         for (listener, acceptor) in &self.acceptors {
-            all.insert(listener.as_str(), acceptor.expiry().await);
+            // A listener without a usable key raises the same alerts as an expired certificate.
+            let mut expiry = acceptor.expiry().await;
+            expiry.keystore = expiry.keystore.or(Some(0));
+            all.insert(listener.as_str(), expiry);
         }
 
         for (listener, connector) in &self.connectors {

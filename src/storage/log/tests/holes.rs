@@ -289,6 +289,19 @@ fn a_scrub_indexes_the_holes_that_kafka_has_left() {
 }
 
 #[test]
+fn a_scrub_keeps_an_index_file_that_contradicts_a_batch() {
+    let disk = closed(&[&[0, 6, 9], &[10]]);
+    let len = batches(&[0]).len() as u32;
+    let entries = [4, len, 9, 2 * len].map(u32::to_be_bytes).concat();
+    disk.plant(FIRST_INDEX, &entries);
+
+    let (mut log, _) = open(&disk, COMPACTED).unwrap();
+    let scrubbed = crate::scrub::scrub(&log, 0);
+    block_on(log.repair_indexes(&scrubbed)).unwrap();
+    assert_eq!(disk.contents(FIRST_INDEX).unwrap(), entries);
+}
+
+#[test]
 fn a_rebuilt_index_does_not_confirm_a_batch_that_has_moved() {
     let disk = closed(&[&SCATTERED, &[30]]);
     disk.tamper(FIRST, |bytes| bytes[batches(&[0]).len() + 7] = 6);

@@ -278,6 +278,10 @@ fn certificate(node: &str, expiry: &Sample, now: Timestamp) -> Option<Finding> {
     );
     let advice = "replace the file; the node reads it again without a restart";
 
+    if end == Timestamp(0) {
+        let what = format!("{name} cannot be used, so all clients are refused");
+        return Some(Finding::error("certificate-expired", what, advice));
+    }
     if end <= now {
         let finding = Finding::error("certificate-expired", format!("{name} has expired"), advice);
         return Some(finding.since(Some(end.get())));

@@ -41,14 +41,20 @@ impl Opener<'_> {
             (is_clean && self.recovery_point > Offset::ZERO).then_some(self.recovery_point);
         for (number, base) in bases.iter().enumerate() {
             let end = bases.get(number + 1).copied().or(clean_end);
-            if let Some(next) = bases.get(number + 1)
-                && self.was_emptied(*base, *next).await?
-            {
-                return Ok(true);
-            }
             if self.shows_compaction(*base, end).await? {
                 return Ok(true);
             }
+        }
+
+        // Only the first segment counts: if an operator has emptied it, that is like removing it.
+        if let [base, next, ..] = *bases
+            && self.was_emptied(base, next).await?
+        {
+            tracing::warn!(
+                log = self.dir,
+                "the segment for the offsets from {base} to {next} is empty, as after a compaction"
+            );
+            return Ok(true);
         }
         Ok(false)
     }

@@ -124,21 +124,31 @@ impl Log {
         if let Some(index) = &scrubbed.fuller_index {
             self.check_not_fenced()?;
             let replaced = self.replace_index(index).await;
+            if replaced.is_err() {
+                // The disk may be full, and the old index still works.
+                for path in self.index_paths(index.base()) {
+                    let _ = self.disk.remove(&format!("{path}.tmp")).await;
+                }
+            }
             replaced.map_err(failed(&self.dir, "replacing an index failed"))?;
         }
         Ok(())
     }
 
-    /// Stores `index` for its rolled segment. The offset index comes last, so that the next scrub
-    /// completes an interrupted replacement.
+    /// The offset index comes last, so that the next scrub completes an interrupted replacement.
+    fn index_paths(&self, base: Offset) -> [String; 2] {
+        [SegmentFile::TimeIndex, SegmentFile::Index]
+            .map(|kind| join(&self.dir, &segment_file(base, kind)))
+    }
+
+    /// Stores `index` for its rolled segment.
     async fn replace_index(&mut self, index: &IndexBuilder) -> io::Result<()> {
         let files = IndexFiles::write_as(&self.disk, &self.dir, index, ".tmp").await?;
         for file in files.handles() {
             self.disk.sync(&file).await?;
         }
 
-        for kind in [SegmentFile::TimeIndex, SegmentFile::Index] {
-            let path = join(&self.dir, &segment_file(index.base(), kind));
+        for path in self.index_paths(index.base()) {
             self.disk.rename(&format!("{path}.tmp"), &path).await?;
             self.disk.sync_dir(&self.dir).await?;
         }

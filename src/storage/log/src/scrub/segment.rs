@@ -168,14 +168,17 @@ impl Scrub {
                 .all(|pair| pair[0].offsets.end <= pair[1].offsets.start)
         );
 
-        // Kafka and earlier releases did not index the batches beside holes.
+        // Kafka and earlier releases did not index the batches beside holes. An index that
+        // contradicts a batch stays on the disk, since the batch may be the one that is wrong.
+        let contradiction = entries.finish();
+        let is_sound = contradiction.is_none() && damage.is_empty();
         let lacks_entries = is_on_disk
             && scan.has_holes()
             && index.offsets().len() > offsets.len()
             && offsets.windows(2).all(|pair| pair[0] != pair[1]);
-        let fuller_index = (lacks_entries && damage.is_empty()).then(|| index.clone());
+        let fuller_index = (lacks_entries && is_sound).then(|| index.clone());
 
-        let right_index = match entries.finish() {
+        let right_index = match contradiction {
             // The index may be the only witness against a batch that has moved.
             Some(_) if segment.has_holes && !damage.is_empty() => None,
             Some(reason) if is_on_disk => Some((index, reason)),
