@@ -166,6 +166,9 @@ impl IndexBuilder {
             always!(last.position < entry.position);
         }
 
+        // Kafka's tools take a second entry of zeroes for the end of the index.
+        let is_zero = entry.position == 0 && entry.relative_offset == 0;
+        let copies = if is_zero { 1 } else { copies };
         for _ in present..copies {
             self.offsets.push(entry);
         }
