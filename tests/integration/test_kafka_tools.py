@@ -1,12 +1,16 @@
 """Kafka's tools and the variables of its images. tests/tools compares many more lines with Kafka's own tools."""
 
+import json
+import os
 import shlex
+import shutil
 
 from harness import programs
 from harness.cluster import Cluster
-from harness.lab import Lab, Process, free_port
+from harness.lab import Lab, Process, free_port, run
 from harness.secured import SecuredCluster
 from harness.tools import Ended, NodeOfVariables, run_tool
+from harness.waiting import until
 
 
 def call(node: Cluster | NodeOfVariables, line: str, stdin: str = "") -> Ended:
@@ -44,13 +48,97 @@ def test_what_a_tool_lacks_is_refused_by_name(cluster: Cluster) -> None:
     for line, name in [
         ("kafka-topics --list --zookeeper", "--zookeeper"),
         ("kafka-console-producer --topic t --line-reader Mine", "--line-reader"),
-        ("kafka-console-producer --topic t --producer-property partitioner.class=Mine", "partitioner.class"),
+        ("kafka-console-producer --topic t --producer-property interceptor.classes=Encrypt", "interceptor.classes"),
+        ("kafka-console-producer --topic t --producer-property transactional.id=t", "transactional.id"),
+        ("kafka-console-producer --topic t --producer-property security.protocl=SSL", "security.protocl"),
         ("kafka-console-consumer --topic t --formatter Mine", "--formatter"),
         ("kafka-consumer-groups --delete --group g --dry-run", "--dry-run"),
     ]:
         ended = call(cluster, line)
         assert (ended.code, ended.output) == (1, "")
         assert name in ended.errors
+
+
+def printed(cluster: Cluster, line: str, stdin: str = "") -> str:
+    ended = call(cluster, line, stdin)
+    assert ended.code == 0, f"{line}: {ended}"
+    return ended.output
+
+
+def test_a_runbook(lab: Lab) -> None:
+    cluster = Cluster(lab, settings={"log.dirs": f"{lab.folder}/a,{lab.folder}/b"})
+    cluster.milena("topic", "create", "orders", "--partitions", "1")
+    sending = "kafka-producer-perf-test --topic orders --num-records 100 --payload-monotonic --throughput -1"
+    assert printed(cluster, sending).splitlines()[-1].startswith("100 records sent")
+    assert printed(cluster, "kafka-consumer-perf-test --topic orders --messages 100 --hide-header --timeout 300000").split(", ")[4] == "100"
+
+    election = "kafka-leader-election --election-type preferred --topic orders --partition 0"
+    assert printed(cluster, election) == "Valid replica already elected for partitions orders-0\n"
+
+    file = lab.folder / "plan.json"
+    file.write_text('{"version": 1, "topics": [{"topic": "orders"}]}')
+    lines = printed(cluster, f"kafka-reassign-partitions --generate --topics-to-move-json-file {file} --broker-list 1").splitlines()
+    plan = json.loads(lines[-1])
+    assert plan == {"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [1], "log_dirs": ["any"]}]}
+
+    [other] = {f"{lab.folder}/a", f"{lab.folder}/b"} - set(json.loads(lines[1])["partitions"][0]["log_dirs"])
+    plan["partitions"][0]["log_dirs"] = [other]
+    file.write_text(json.dumps(plan))
+    reassign = f"kafka-reassign-partitions --reassignment-json-file {file}"
+    printed(cluster, f"{reassign} --execute --replica-alter-log-dirs-throttle 7654321")
+    until("the throttle is set", lambda: "7654321" in printed(cluster, "kafka-configs --describe --broker 1"))
+    until("the replica has moved", lambda: "orders-0-1 completed successfully" in printed(cluster, f"{reassign} --verify"))
+    until("the throttle is removed", lambda: "7654321" not in printed(cluster, "kafka-configs --describe --broker 1"))
+
+    [broker] = json.loads(printed(cluster, "kafka-log-dirs --describe --topic-list orders").splitlines()[-1])["brokers"]
+    assert [directory["logDir"] for directory in broker["logDirs"] if directory["partitions"]] == [other]
+
+    segment = lab.folder / f"{0:020}.log"
+    batches = (lab.folder / other / "orders-0" / segment.name).read_bytes()
+    for tail, last_line in [(bytes(100), "payload: 99"), (b"torn", f"invalid bytes at the end of {segment.name}")]:
+        segment.write_bytes(batches + tail)
+        assert run_tool(["kafka-dump-log", "--print-data-log", "--files", str(segment)]).output.endswith(f"{last_line}\n")
+
+    file.write_text('{"partitions": [{"topic": "orders", "partition": 0, "offset": 98}]}')
+    assert printed(cluster, f"kafka-delete-records --offset-json-file {file}").endswith("partition: orders-0\tlow_watermark: 98\n")
+    assert [record["value"] for record in cluster.records("orders")] == ["98", "99"]
+
+
+def test_lines_may_end_with_cr(cluster: Cluster) -> None:
+    printed(cluster, "kafka-console-producer --topic letters", "a\rb\r\n\rc\n")
+    assert [record["value"] for record in cluster.records("letters")] == ["a", "b", "", "c"]
+
+
+def test_a_property_without_effect_gets_a_warning(cluster: Cluster) -> None:
+    printed(cluster, "kafka-console-producer --topic letters --producer-property send.buffer.bytes=65536", "a")
+    for key, value in [
+        ("exclude.internal.topics", "false"),
+        ("interceptor.classes", ""),
+        ("partition.assignment.strategy", "org.apache.kafka.clients.consumer.StickyAssignor"),
+    ]:
+        ended = call(cluster, f"kafka-console-consumer --topic letters --from-beginning --max-messages 1 --consumer-property {key}={value}")
+        assert (ended.code, ended.output) == (0, "a\n")
+        assert f"`{key}` is ignored" in ended.errors
+
+
+def test_formatters_show_commits_and_transactions(cluster: Cluster) -> None:
+    printed(cluster, "kafka-producer-perf-test --topic letters --num-records 3 --record-size 1 --throughput -1 --transactional-id till")
+    printed(cluster, "kafka-console-consumer --topic letters --group readers --from-beginning --max-messages 1")
+
+    for topic, name, text in [
+        ("__consumer_offsets", "Offsets", '{"group":"readers","topic":"letters","partition":0}},"value":{"version":4,"data":{"offset":1,'),
+        ("__transaction_state", "TransactionLog", '"transactionStatus":"CompleteCommit"'),
+    ]:
+        line = f"kafka-console-consumer --bootstrap-server {cluster.bootstrap} --topic {topic} --from-beginning"
+        line += f" --formatter org.apache.kafka.tools.consumer.{name}MessageFormatter"
+        Process(cluster.lab, name, line.split(), executable=programs.milena()).until_printed(text)
+
+
+def test_bash_runs_the_script_of_a_tool(lab: Lab) -> None:
+    (lab.folder / "kafka-topics").symlink_to(programs.milena())
+    shutil.copy(programs.ROOT / "deploy/tool.sh", lab.folder / "kafka-topics.sh")
+    for shell in [[], ["bash"]]:
+        assert "Milena" in run(["env", f"PATH={lab.folder}:{os.environ['PATH']}", *shell, "kafka-topics.sh", "--version"])
 
 
 def test_a_tool_waits_for_its_broker(lab: Lab, cluster: Cluster) -> None:

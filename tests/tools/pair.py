@@ -2,10 +2,13 @@
 
 import difflib
 import json
+import os
+import random
 import re
 import shlex
 import subprocess
 from collections import Counter
+from collections.abc import Iterator
 from pathlib import Path
 
 from harness.java import Java
@@ -20,8 +23,15 @@ CLASSES = {
     "console-consumer": "org.apache.kafka.tools.consumer.ConsoleConsumer",
     "console-producer": "org.apache.kafka.tools.ConsoleProducer",
     "consumer-groups": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
+    "consumer-perf-test": "org.apache.kafka.tools.ConsumerPerformance",
+    "delete-records": "org.apache.kafka.tools.DeleteRecordsCommand",
+    "dump-log": "org.apache.kafka.tools.DumpLogSegments",
     "get-offsets": "org.apache.kafka.tools.GetOffsetShell",
+    "leader-election": "org.apache.kafka.tools.LeaderElectionCommand",
+    "log-dirs": "org.apache.kafka.tools.LogDirsCommand",
     "metadata-quorum": "org.apache.kafka.tools.MetadataQuorumCommand",
+    "producer-perf-test": "org.apache.kafka.tools.ProducerPerformance",
+    "reassign-partitions": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
     "storage": "kafka.tools.StorageTool",
     "topics": "org.apache.kafka.tools.TopicCommand",
 }
@@ -29,12 +39,24 @@ CLASSES = {
 # The differences that docs/reference/kafka-tools.md lists.
 LEFT_OUT = [
     r"^.*deprecated and will be removed.*\n",
+    r"^Warning: --\S+ is deprecated.*\n",
+    r"^[\w.]+Exception\b.*\n\tat (?s:.*)",
     r"^Bootstrap metadata: .*\n",
     r"^java\.util\.concurrent\.ExecutionException(?s:.*)",
     r"java\.util\.concurrent\.ExecutionException: ",
 ]
 # Kafka prints these in the order of a hash map.
-UNORDERED = r"^acls|^(topics|configs) .*--describe|--reset-offsets|^consumer-groups .*--list|api-versions|endpoints|mapping"
+UNORDERED = r"^acls|^(topics|configs) .*--describe|--reset-offsets|^consumer-groups .*--list|api-versions|endpoints|mapping|^delete-rec|^leader"
+
+
+def draw(count: int, *templates: str) -> Iterator[str]:
+    """Takes the templates in turn, and replaces each `{a|b}` by one of its choices."""
+    generator = random.Random(os.environ.get("SEED", "0"))
+    for number in range(count):
+        line = templates[number % len(templates)]
+        while "{" in line:
+            line = re.sub(r"\{([^{}]*)\}", lambda found: generator.choice(found[1].split("|")), line)
+        yield line
 
 
 class Pair:
@@ -69,10 +91,19 @@ class Pair:
         assert self.exit_codes[0] > self.exit_codes.total() / 3
 
 
+def with_sorted_lists(members: dict[str, object]) -> dict[str, object]:
+    return {key: sorted(value, key=str) if isinstance(value, list) else value for key, value in members.items()}
+
+
 def comparable(line: str, ended: Ended, varying: str) -> list[str]:
     text = re.sub("zz[km]", "%", ended.output)
     for pattern in [*LEFT_OUT, varying]:
         text = re.sub(pattern, "", text, flags=re.MULTILINE)
+
+    # These lists are in the order of a hash map too.
+    text = re.sub(r"(?<=for partitions ).*", lambda found: ", ".join(sorted(found[0].split(", "))), text)
+    if line.startswith("log-dirs"):
+        text = re.sub(r"^\{.*", lambda found: json.dumps(json.loads(found[0], object_hook=with_sorted_lists)), text, flags=re.MULTILINE)
 
     lines = text.split("\n")
     if re.search(UNORDERED, line):

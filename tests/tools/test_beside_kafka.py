@@ -1,10 +1,7 @@
 """Generated command lines give the same output and exit code with Kafka's tools and with ours. SEED draws others."""
 
-import os
-import random
 import re
 import signal
-from collections.abc import Iterator
 
 import pytest
 from harness import programs
@@ -14,37 +11,9 @@ from harness.secured import SecuredCluster
 from harness.tools import run_tool
 from harness.waiting import until
 
-from .pair import Pair
+from .pair import Pair, draw
 
 SERIALIZATION = "org.apache.kafka.common.serialization"
-
-
-def draw(count: int, *templates: str) -> Iterator[str]:
-    """Takes the templates in turn, and replaces each `{a|b}` by one of its choices."""
-    generator = random.Random(os.environ.get("SEED", "0"))
-    for number in range(count):
-        line = templates[number % len(templates)]
-        while "{" in line:
-            line = re.sub(r"\{([^{}]*)\}", lambda found: generator.choice(found[1].split("|")), line)
-        yield line
-
-
-@pytest.fixture(scope="module")
-def shared_lab() -> Iterator[Lab]:
-    with Lab() as lab:
-        yield lab
-
-
-@pytest.fixture(scope="module")
-def shared_pair(shared_lab: Lab) -> Pair:
-    return Pair(shared_lab)
-
-
-@pytest.fixture
-def pair(shared_pair: Pair) -> Pair:
-    shared_pair.differences.clear()
-    shared_pair.exit_codes.clear()
-    return shared_pair
 
 
 @pytest.fixture(scope="module")
@@ -138,7 +107,7 @@ def test_producer_and_consumer(pair: Pair, server: str) -> None:
         " {|--property parse.key=true {|--property key.separator=:}} {|--property parse.headers=true}"
         " {|--property null.marker=NIL} {|--property ignore.error=true}",
     ):
-        pair.compare(f"console-producer {server} --topic %lines {line}", "a:1,b:NIL\tk:ü\tv\nNIL\tNIL\tx:\nplain\n\nNIL")
+        pair.compare(f"console-producer {server} --topic %lines {line}", "a:1,b:NIL\tk:ü\tv\rNIL\tNIL\tx:\r\nplain\n\nNIL")
     pair.compare(f"get-offsets {server} --topic %lines")
 
     consumer = f"console-consumer {server} --consumer-property fetch.max.wait.ms=10"
@@ -188,6 +157,10 @@ def test_a_user_without_rights(pair: Pair, cluster: SecuredCluster) -> None:
         "acls --list",
         "cluster cluster-id",
         "consumer-groups --list",
+        "log-dirs --describe",
+        "leader-election --election-type preferred --all-topic-partitions",
+        "reassign-partitions --list",
+        "broker-api-versions",
         "consumer-groups --delete --group no",
         "console-producer --sync --topic orders",
     ]:
