@@ -45,9 +45,12 @@ def test_a_script_for_kafka(lab: Lab) -> None:
 
 
 def test_what_a_tool_lacks_is_refused_by_name(cluster: Cluster) -> None:
+    file = cluster.lab.properties("client", {"interceptor.classes": "Decrypt"})
     for line, name in [
         ("kafka-topics --list --zookeeper", "--zookeeper"),
         ("kafka-console-producer --topic t --line-reader Mine", "--line-reader"),
+        ("kafka-console-producer --topic t --producer-property partitioner.class=Mine", "partitioner.class"),
+        (f"kafka-consumer-perf-test --topic t --messages 1 --consumer.config {file}", "interceptor.classes"),
         ("kafka-console-producer --topic t --producer-property interceptor.classes=Encrypt", "interceptor.classes"),
         ("kafka-console-producer --topic t --producer-property transactional.id=t", "transactional.id"),
         ("kafka-console-producer --topic t --producer-property security.protocl=SSL", "security.protocl"),
@@ -99,7 +102,17 @@ def test_a_runbook(lab: Lab) -> None:
         segment.write_bytes(batches + tail)
         assert run_tool(["kafka-dump-log", "--print-data-log", "--files", str(segment)]).output.endswith(f"{last_line}\n")
 
-    file.write_text('{"partitions": [{"topic": "orders", "partition": 0, "offset": 98}]}')
+    # The first batch claims to be compressed.
+    segment.write_bytes(batches[:22] + b"\x01" + batches[23:] + batches)
+    damaged = run_tool(["kafka-dump-log", "--print-data-log", "--files", str(segment)])
+    assert damaged.code == 1 and damaged.output.endswith("payload: 99\n")
+
+    index = segment.with_suffix(".index")
+    for content, last_line in [(bytes(80), "is empty."), (bytes(19) + b"\x07" + bytes(60), "offset: 7 position: 0")]:
+        index.write_bytes(content)
+        assert run_tool(["kafka-dump-log", "--files", str(index)]).output.endswith(f"{last_line}\n")
+
+    file.write_text('{"partitions": [{"topic": "absent", "partition": 0, "offset": 1}, {"topic": "orders", "partition": 0, "offset": 98}]}')
     assert printed(cluster, f"kafka-delete-records --offset-json-file {file}").endswith("partition: orders-0\tlow_watermark: 98\n")
     assert [record["value"] for record in cluster.records("orders")] == ["98", "99"]
 
@@ -126,12 +139,12 @@ def test_formatters_show_commits_and_transactions(cluster: Cluster) -> None:
     printed(cluster, "kafka-console-consumer --topic letters --group readers --from-beginning --max-messages 1")
 
     for topic, name, text in [
-        ("__consumer_offsets", "Offsets", '{"group":"readers","topic":"letters","partition":0}},"value":{"version":4,"data":{"offset":1,'),
-        ("__transaction_state", "TransactionLog", '"transactionStatus":"CompleteCommit"'),
+        ("__consumer_offsets", "org.apache.kafka.tools.consumer.Offsets", '{"group":"readers","topic":"letters","partition":0}},"value":{"version":4,"data":{"offset":1,'),
+        ("__transaction_state", "kafka.coordinator.transaction.TransactionLog$TransactionLog", '"transactionStatus":"CompleteCommit"'),
     ]:
         line = f"kafka-console-consumer --bootstrap-server {cluster.bootstrap} --topic {topic} --from-beginning"
-        line += f" --formatter org.apache.kafka.tools.consumer.{name}MessageFormatter"
-        Process(cluster.lab, name, line.split(), executable=programs.milena()).until_printed(text)
+        line += f" --formatter {name}MessageFormatter"
+        Process(cluster.lab, topic, line.split(), executable=programs.milena()).until_printed(text)
 
 
 def test_bash_runs_the_script_of_a_tool(lab: Lab) -> None:

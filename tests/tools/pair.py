@@ -40,7 +40,7 @@ CLASSES = {
 LEFT_OUT = [
     r"^.*deprecated and will be removed.*\n",
     r"^Warning: --\S+ is deprecated.*\n",
-    r"^[\w.]+Exception\b.*\n\tat (?s:.*)",
+    r"^[\w.]+Exception\b.*\n(\tat (?s:.*)|\n\Z)",
     r"^Bootstrap metadata: .*\n",
     r"^java\.util\.concurrent\.ExecutionException(?s:.*)",
     r"java\.util\.concurrent\.ExecutionException: ",

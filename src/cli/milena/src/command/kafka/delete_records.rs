@@ -6,7 +6,7 @@ use milena_broker_admin::moves::partition_in;
 use milena_client::{Client, ClientError};
 use milena_runtime::Runtime;
 use milena_terminal::output;
-use milena_types::{ErrorCode, Instant, NodeId, Offset, TopicPartition};
+use milena_types::{ErrorCode, NodeId, Offset, TopicPartition};
 use serde::Deserialize;
 
 use super::failure::{Failure, Outcome};
@@ -35,49 +35,59 @@ pub async fn run(runtime: &Runtime, options: DeleteRecords) -> Outcome {
 
     output::line("Executing records delete operation\nRecords delete operation completed:");
     let deadline = runtime.clock.now().after(PATIENCE);
-    for (partition, Before { offset }) in targets {
-        let result = match delete(&client, &partition, Offset(offset), deadline).await {
-            Ok(start) => format!("low_watermark: {start}"),
-            Err(error) => {
-                output::progress(format_args!("{partition}: {error}"));
-                let refusal = error.code().map(|code| Failure::refused(code, None));
-                format!("error: {}", refusal.unwrap_or_else(|| error.into()))
+
+    // In rounds, so that a partition without a leader does not use up the time of the others.
+    let mut waiting: Vec<(TopicPartition, Before)> = targets;
+    loop {
+        let may_retry = runtime.clock.now() < deadline;
+        for (partition, before) in std::mem::take(&mut waiting) {
+            match delete(&client, &partition, Offset(before.offset)).await {
+                Err(error) if may_retry && is_temporary(&error) => {
+                    waiting.push((partition, before))
+                }
+                result => report(&partition, result),
             }
-        };
-        output::line(format_args!("partition: {partition}\t{result}"));
+        }
+
+        if waiting.is_empty() {
+            return Ok(());
+        }
+        runtime.sleep(contact::PAUSE).await;
     }
-    Ok(())
 }
 
-/// Follows changes of the leader until `deadline`.
 async fn delete(
     client: &Client,
     partition: &TopicPartition,
     before: Offset,
-    deadline: Instant,
 ) -> Result<i64, ClientError> {
-    let runtime = client.runtime();
     let no_leader = |code| ClientError::Api {
         what: "finding the leader".to_owned(),
         code,
         message: None,
     };
 
-    loop {
-        let topics = std::slice::from_ref(&partition.topic);
-        let cluster = client.describe_topics(topics).await?;
-        let result = match partition_in(&cluster, partition) {
-            None => return Err(no_leader(ErrorCode::UnknownTopicOrPartition)),
-            Some(info) if info.leader == NodeId::NONE => {
-                Err(no_leader(ErrorCode::LeaderNotAvailable))
-            }
-            Some(info) => records::delete(client, info.leader, partition, before, CHANGE_MS).await,
-        };
-
-        match result {
-            Err(error) if error.is_retriable() && runtime.clock.now() < deadline => {}
-            result => return result,
-        }
-        runtime.sleep(contact::PAUSE).await;
+    let topics = std::slice::from_ref(&partition.topic);
+    let cluster = client.describe_topics(topics).await?;
+    match partition_in(&cluster, partition) {
+        None => Err(no_leader(ErrorCode::UnknownTopicOrPartition)),
+        Some(info) if info.leader == NodeId::NONE => Err(no_leader(ErrorCode::LeaderNotAvailable)),
+        Some(info) => records::delete(client, info.leader, partition, before, CHANGE_MS).await,
     }
+}
+
+fn is_temporary(error: &ClientError) -> bool {
+    error.is_retriable() && error.code() != Some(ErrorCode::UnknownTopicOrPartition)
+}
+
+fn report(partition: &TopicPartition, result: Result<i64, ClientError>) {
+    let text = match result {
+        Ok(start) => format!("low_watermark: {start}"),
+        Err(error) => {
+            output::progress(format_args!("{partition}: {error}"));
+            let refusal = error.code().map(|code| Failure::refused(code, None));
+            format!("error: {}", refusal.unwrap_or_else(|| error.into()))
+        }
+    };
+    output::line(format_args!("partition: {partition}\t{text}"));
 }

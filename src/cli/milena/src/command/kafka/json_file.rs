@@ -46,18 +46,22 @@ pub fn read<T: DeserializeOwned>(path: &str) -> Outcome<T> {
     }
 }
 
-/// The list `partitions` in order, each with the other fields of its entry. `what` names the file
-/// in the error for a repeated partition.
-pub fn partitions<T: DeserializeOwned>(
-    path: &str,
-    what: &str,
-) -> Outcome<Vec<(TopicPartition, T)>> {
+/// The list `partitions` in order, each with the other fields of its entry.
+pub fn entries<T: DeserializeOwned>(path: &str) -> Outcome<Vec<(TopicPartition, T)>> {
     let mut entries = Vec::new();
     for entry in read::<Partitions<T>>(path)?.partitions {
         entries.push((partition(&entry.topic, entry.partition)?, entry.rest));
     }
     entries.sort_by(|left, right| left.0.cmp(&right.0));
+    Ok(entries)
+}
 
+/// Like [`entries`], but a repeated partition is an error, in which `what` names the file.
+pub fn partitions<T: DeserializeOwned>(
+    path: &str,
+    what: &str,
+) -> Outcome<Vec<(TopicPartition, T)>> {
+    let entries = entries::<T>(path)?;
     if let Some(twice) = repeated(entries.iter().map(|(partition, _)| partition)) {
         return Err(format!("{what} contains duplicate topic partitions: {twice}").into());
     }

@@ -12,8 +12,6 @@ use super::java::addresses;
 
 pub type Values = BTreeMap<String, String>;
 
-/// With the keys of TLS and SASL, these ask for protection. An interceptor may encrypt records.
-const PROTECTING: [&str; 2] = ["transactional.id", "interceptor.classes"];
 /// Its value may name any class of Java.
 const ASSIGNORS: &str = "partition.assignment.strategy";
 
@@ -55,11 +53,16 @@ pub fn set_default(values: &mut Values, key: &str, value: &str) {
         .or_insert_with(|| value.to_owned());
 }
 
+/// The keys of the properties that were `typed`.
+pub fn keys(typed: &[String]) -> Vec<String> {
+    pairs(typed).map(|(key, _)| key).collect()
+}
+
 /// A property that cannot take effect gets a warning. It is refused if it asks for protection and
-/// was `typed`: a file is shared with other programs, for which it may be meant.
+/// its key is among the `strict` ones.
 pub fn parse<T>(
     mut values: Values,
-    typed: &[String],
+    strict: &[String],
     parse: impl Fn(&Values) -> Result<T, PropertyError>,
 ) -> Outcome<T> {
     loop {
@@ -72,11 +75,21 @@ pub fn parse<T>(
             .remove(&key)
             .expect("the parser names one of the keys");
 
-        let protects = SecuritySettings::is_key(&key) || PROTECTING.contains(&key.as_str());
-        if protects && !value.is_empty() && pairs(typed).any(|(own, _)| own == key) {
-            return Err(format!("`{key}` asks for protection that this tool cannot give").into());
+        if strict.contains(&key) && asks_for_protection(&key, &value) {
+            return Err(format!("`{key}` is not supported, and is not safe to ignore").into());
         }
         output::progress(format_args!("WARN: the property `{key}` is ignored"));
+    }
+}
+
+fn asks_for_protection(key: &str, value: &str) -> bool {
+    match key {
+        _ if value.is_empty() => false,
+        // An interceptor may encrypt records.
+        "interceptor.classes" | "transactional.id" => true,
+        // The records of a key would go to another partition than those of the application.
+        "partitioner.class" => !value.starts_with("org.apache.kafka."),
+        _ => SecuritySettings::is_key(key),
     }
 }
 

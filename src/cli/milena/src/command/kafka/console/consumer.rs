@@ -117,7 +117,9 @@ impl Consume {
         set_default(&mut values, "client.id", "console-consumer");
         set_default(&mut values, "auto.offset.reset", "latest");
         set_default(&mut values, "isolation.level", "read_uncommitted");
-        properties::parse(values, typed, |values| ConsumerProperties::parse(values))
+        properties::parse(values, &properties::keys(typed), |values| {
+            ConsumerProperties::parse(values)
+        })
     }
 
     fn format(&self) -> Outcome<Format> {
@@ -132,7 +134,7 @@ impl Consume {
         match class.rsplit(['.', '$']).next().filter(|_| is_of_kafka) {
             Some("DefaultMessageFormatter") => self.default_format(),
             Some("NoOpMessageFormatter") => Ok(Format::Nothing),
-            name => match name.and_then(CoordinatorFormatter::named) {
+            name => match name.and_then(|name| CoordinatorFormatter::named(class, name)) {
                 Some(formatter) => Ok(Format::Coordinator(formatter)),
                 None => Err(format!("--formatter {class} is not supported").into()),
             },

@@ -13,11 +13,12 @@ pub struct CoordinatorFormatter {
     definitions: Definitions,
     /// Records of other types are left out.
     types: Range<i16>,
+    line_end: &'static str,
 }
 
 impl CoordinatorFormatter {
-    /// `name` is that of a class, without its package.
-    pub fn named(name: &str) -> Option<CoordinatorFormatter> {
+    /// `name` is the last part of `class`.
+    pub fn named(class: &str, name: &str) -> Option<CoordinatorFormatter> {
         let (folder, types) = match name {
             "OffsetsMessageFormatter" => (GROUPS, 0..2),
             "GroupMetadataMessageFormatter" => (GROUPS, 2..3),
@@ -27,7 +28,18 @@ impl CoordinatorFormatter {
             _ => return None,
         };
         let definitions = Definitions::of(folder);
-        Some(CoordinatorFormatter { definitions, types })
+
+        // The classes of Kafka 3 printed lines. Those of Kafka 4 put nothing between two records.
+        let line_end = if class.starts_with("kafka.") {
+            "\n"
+        } else {
+            ""
+        };
+        Some(CoordinatorFormatter {
+            definitions,
+            types,
+            line_end,
+        })
     }
 
     /// Empty for a record that is left out.
@@ -52,6 +64,7 @@ impl CoordinatorFormatter {
             None => Json::Null,
         };
         let key = object([("type", number(kind)), ("data", key_fields)]);
-        Ok(format!("{}\n", object([("key", key), ("value", value)])).into())
+        let json = object([("key", key), ("value", value)]);
+        Ok(format!("{json}{}", self.line_end).into())
     }
 }

@@ -102,7 +102,9 @@ impl Produce {
                 values.insert(key.to_owned(), value.clone());
             }
         }
-        properties::parse(values, typed, |values| ProducerProperties::parse(values))
+        properties::parse(values, &properties::keys(typed), |values| {
+            ProducerProperties::parse(values)
+        })
     }
 }
 

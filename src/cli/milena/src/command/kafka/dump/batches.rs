@@ -7,15 +7,18 @@ use clap::Args;
 use milena_batch::{
     BatchError, BatchHeader, DECOMPRESSED_MAX, Limits, MAGIC, Record, StoredBatch, TimestampType,
 };
+use milena_terminal::output;
 
 use super::content::{Content, ContentOptions};
 use super::file::{Segment, optional, print};
-use crate::command::kafka::failure::Outcome;
+use crate::command::kafka::failure::{Failure, Outcome};
 use crate::command::kafka::java::join;
 
 const LIMITS: Limits = Limits {
     max_decompressed_bytes: DECOMPRESSED_MAX,
 };
+
+type Records = Box<dyn Iterator<Item = Result<Record, BatchError>>>;
 
 #[derive(Args)]
 pub struct BatchOptions {
@@ -38,25 +41,27 @@ pub fn dump(path: &Path, options: &BatchOptions) -> Outcome {
     segment.size = segment.size.min(options.max_bytes.unwrap_or(u64::MAX));
 
     let mut position = 0;
+    let mut damaged = 0;
     while let Some(header) = segment.header_at(position)? {
         let batch = segment.batch_at(position, &header)?;
-        print(batch_line(&header, position, batch.check_crc().is_ok())?)?;
-        position += header.total_len() as u64;
-        if !options.deep_iteration && !content.is_shown() {
-            continue;
-        }
+        print(batch_line(&header, position, batch.check_crc().is_ok()))?;
 
-        for record in records(&batch)? {
-            let record = record?;
-            let line = match (options.skip_record_metadata, header.attributes.is_control()) {
-                (false, false) => record_line(&header, &record) + &content.of_data(&record),
-                (false, true) => record_line(&header, &record) + &content.of_control(&record)?,
-                (true, false) => content.of_data(&record),
-                (true, true) => String::new(),
-            };
-            let margin = if line.is_empty() { "" } else { "|" };
-            print(format_args!("{margin}{line}"))?;
+        if options.deep_iteration || content.is_shown() {
+            for record in records(&batch) {
+                let record = record.map_err(Failure::from);
+                match record.and_then(|record| record_line(&header, &record, &content, options)) {
+                    Ok(line) => print(line)?,
+                    Err(failure) => {
+                        output::progress(format_args!(
+                            "the batch at position {position}: {failure}"
+                        ));
+                        damaged += 1;
+                        break;
+                    }
+                }
+            }
         }
+        position += header.total_len() as u64;
     }
 
     if options.max_bytes.is_none() && !segment.is_blank_from(position)? {
@@ -66,17 +71,21 @@ pub fn dump(path: &Path, options: &BatchOptions) -> Outcome {
             "Found {rest} invalid bytes at the end of {name}"
         ))?;
     }
-    Ok(())
-}
-
-fn records(batch: &StoredBatch) -> Outcome<Box<dyn Iterator<Item = Result<Record, BatchError>>>> {
-    match batch {
-        StoredBatch::V2(batch) => Ok(Box::new(batch.records(&LIMITS)?)),
-        StoredBatch::Legacy(batch) => Ok(Box::new(batch.records(&LIMITS)?)),
+    match damaged {
+        0 => Ok(()),
+        count => Err(format!("batches whose records cannot be read: {count}").into()),
     }
 }
 
-fn batch_line(header: &BatchHeader, position: u64, is_valid: bool) -> Outcome<String> {
+fn records(batch: &StoredBatch) -> Records {
+    let opened = match batch {
+        StoredBatch::V2(batch) => batch.records(&LIMITS).map(|all| Box::new(all) as Records),
+        StoredBatch::Legacy(batch) => batch.records(&LIMITS).map(|all| Box::new(all) as Records),
+    };
+    opened.unwrap_or_else(|error| Box::new(std::iter::once(Err(error))))
+}
+
+fn batch_line(header: &BatchHeader, position: u64, is_valid: bool) -> String {
     let start = if header.magic < MAGIC {
         format!("offset: {}", header.last_offset())
     } else {
@@ -98,19 +107,38 @@ fn batch_line(header: &BatchHeader, position: u64, is_valid: bool) -> Outcome<St
         )
     };
 
-    Ok(format!(
+    format!(
         "{start} position: {position} {}: {} size: {} magic: {} compresscodec: {} crc: {} \
          isvalid: {is_valid}",
         timestamp_type(header),
         header.max_timestamp.get(),
         header.total_len(),
         header.magic,
-        header.attributes.compression()?,
+        header
+            .attributes
+            .compression()
+            .map_or("unknown", |codec| codec.name()),
         header.crc,
-    ))
+    )
 }
 
-fn record_line(header: &BatchHeader, record: &Record) -> String {
+fn record_line(
+    header: &BatchHeader,
+    record: &Record,
+    content: &Content,
+    options: &BatchOptions,
+) -> Outcome<String> {
+    let line = match (options.skip_record_metadata, header.attributes.is_control()) {
+        (false, false) => record_metadata(header, record) + &content.of_data(record),
+        (false, true) => record_metadata(header, record) + &content.of_control(record)?,
+        (true, false) => content.of_data(record),
+        (true, true) => String::new(),
+    };
+    let margin = if line.is_empty() { "" } else { "|" };
+    Ok(format!("{margin}{line}"))
+}
+
+fn record_metadata(header: &BatchHeader, record: &Record) -> String {
     let size = |part: Option<&Bytes>| part.map_or(-1, |bytes| bytes.len() as i64);
     let line = format!(
         " offset: {} {}: {} keySize: {} valueSize: {}",

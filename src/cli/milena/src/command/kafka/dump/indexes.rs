@@ -165,15 +165,13 @@ fn read_entries<T: Entry>(path: &str, options: &IndexOptions) -> Outcome<Vec<T>>
         return Err("it ends within an entry".into());
     }
 
-    let mut entries = Vec::new();
-    for entry in bytes.chunks_exact(T::LEN) {
-        // Kafka fills the index of an active segment with zeros.
-        if !entries.is_empty() && is_zero(entry) {
-            break;
-        }
-        entries.push(T::decode(entry));
-    }
-    Ok(entries)
+    // Kafka fills the index of an active segment with zeros.
+    let entries = bytes.chunks_exact(T::LEN);
+    let count = entries
+        .clone()
+        .rposition(|entry| !is_zero(entry))
+        .map_or(0, |last| last + 1);
+    Ok(entries.take(count).map(T::decode).collect())
 }
 
 fn report_sanity(path: &str, is_ordered: bool) -> Outcome {

@@ -130,7 +130,7 @@ impl ConsumerTest {
         set_default(&mut values, "isolation.level", "read_uncommitted");
 
         // The file may be that of an application, whose group must keep its offsets.
-        let new_group = format!("perf-consumer-{}", runtime.random_below(100_000));
+        let new_group = format!("perf-consumer-{}", runtime.random_below(u64::MAX));
         let start = if self.from_latest {
             "latest"
         } else {
@@ -143,7 +143,12 @@ impl ConsumerTest {
         ] {
             values.insert(key.to_owned(), value);
         }
-        properties::parse(values, typed, |values| ConsumerProperties::parse(values))
+
+        // The file may be shared with a producer.
+        values.remove("transactional.id");
+        values.remove("partitioner.class");
+        let keys = Vec::from_iter(values.keys().cloned());
+        properties::parse(values, &keys, |values| ConsumerProperties::parse(values))
     }
 }
 

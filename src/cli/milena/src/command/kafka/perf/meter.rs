@@ -27,6 +27,7 @@ pub struct Meter {
     waiting: FuturesUnordered<BoxFuture<'static, Result<Sent, ProduceError>>>,
     total: Period,
     steady: Option<Period>,
+    has_announced_steady: bool,
     window: Period,
     lost: u64,
 }
@@ -40,6 +41,7 @@ impl Meter {
             waiting: FuturesUnordered::new(),
             total: Period::new(now),
             steady: None,
+            has_announced_steady: false,
             window: Period::new(now),
             lost: 0,
         }
@@ -47,7 +49,6 @@ impl Meter {
 
     pub fn watch(&mut self, sent: Sent, delivery: Delivery) {
         if sent.is_steady && self.steady.is_none() {
-            output::line("In steady state.");
             self.steady = Some(Period::new(sent.at));
         }
         self.waiting
@@ -106,6 +107,10 @@ impl Meter {
         }
 
         if now.since(self.window.start) >= self.interval {
+            if self.steady.is_some() && !self.has_announced_steady {
+                output::line("In steady state.");
+                self.has_announced_steady = true;
+            }
             output::line(self.window.progress(now));
             self.window = Period::new(now);
         }

@@ -73,9 +73,8 @@ pub async fn run(runtime: &Runtime, options: ProducerTest) -> Outcome {
 
     let mut values = options.values()?;
     let transactions = options.take_transactions(runtime, &mut values)?;
-    let properties = properties::parse(values, &options.command_property, |values| {
-        ProducerProperties::parse(values)
-    })?;
+    let keys = Vec::from_iter(values.keys().cloned());
+    let properties = properties::parse(values, &keys, |values| ProducerProperties::parse(values))?;
     let client = properties
         .client
         .load(runtime)

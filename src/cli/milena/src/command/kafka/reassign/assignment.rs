@@ -11,7 +11,7 @@ use serde::Deserialize;
 
 use crate::command::kafka::failure::{Failure, Outcome};
 use crate::command::kafka::java::{join, number, object};
-use crate::command::kafka::json_file::{self, repeated};
+use crate::command::kafka::json_file::repeated;
 
 /// Leaves the choice of the log directory to the broker.
 const ANY: &str = "any";
@@ -29,15 +29,15 @@ pub struct Replica {
 }
 
 #[derive(Deserialize)]
-struct Entry {
+pub struct Entry {
     replicas: Vec<i32>,
     log_dirs: Option<Vec<String>>,
 }
 
 impl Assignment {
-    pub fn read(path: &str) -> Outcome<Assignment> {
+    pub fn new(entries: Vec<(TopicPartition, Entry)>) -> Outcome<Assignment> {
         let mut assignment = Assignment::default();
-        for (partition, entry) in json_file::partitions::<Entry>(path, "Partition reassignment")? {
+        for (partition, entry) in entries {
             let brokers = Vec::from_iter(entry.replicas.into_iter().map(NodeId));
             if let Some(paths) = &entry.log_dirs
                 && paths.len() != brokers.len()

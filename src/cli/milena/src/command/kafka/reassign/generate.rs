@@ -49,8 +49,15 @@ pub async fn propose(session: &Session, options: &Proposal) -> Outcome {
     for of_topic in partitions.chunk_by(|left, right| left.topic == right.topic) {
         let factor = current.replicas[&of_topic[0]].len().max(1);
         let seed = client.runtime().random_below(u64::MAX);
-        let placed =
-            place(&brokers, of_topic.len(), factor, seed).map_err(|error| error.message)?;
+        let placed = place(&brokers, of_topic.len(), factor, seed).map_err(|error| {
+            // Only the controller puts an introduction before the reason.
+            error
+                .message
+                .rsplit(": ")
+                .next()
+                .unwrap_or_default()
+                .to_owned()
+        })?;
         proposed
             .replicas
             .extend(of_topic.iter().cloned().zip(placed));

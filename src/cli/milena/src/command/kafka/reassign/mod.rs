@@ -17,6 +17,7 @@ use self::actions::Execution;
 use self::assignment::Assignment;
 use self::stop::Stop;
 use super::failure::Outcome;
+use super::json_file;
 use super::session::{Nodes, Session};
 
 /// Moves partitions between brokers, and between their log directories.
@@ -82,7 +83,11 @@ async fn act(session: &Session, options: &Reassign) -> Result<(), Stop> {
         assert!(options.list, "the parser demands a file for other actions");
         return Ok(actions::list(&session.client).await?);
     };
-    let target = Assignment::read(path)?;
+    let target = Assignment::new(if options.execute {
+        json_file::partitions(path, "Partition reassignment")?
+    } else {
+        json_file::entries(path)?
+    })?;
     let timeout = Duration::from_millis(options.timeout.into());
 
     let has_ended = if options.execute {
