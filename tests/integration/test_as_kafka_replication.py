@@ -1,6 +1,5 @@
 """Operators of replicas fare at least as well as on Apache Kafka."""
 
-import base64
 import json
 import shutil
 import signal
@@ -41,7 +40,7 @@ class Brokers(Servers):
     def milena(self, *arguments: str) -> str:
         return run([programs.milena(), *arguments, "-b", f"127.0.0.1:{self.ports[1]}"], check=arguments[0] != "doctor")
 
-    def create(self, replicas: list[int], min_isr: int) -> str:
+    def create(self, replicas: list[int], min_isr: int) -> bytes:
         """Returns the topic's id."""
         topic = {
             "Name": "t",
@@ -53,7 +52,7 @@ class Brokers(Servers):
         created = self.ask("CreateTopics", Topics=[topic])
         assert not errors(created)
         until("the topic exists", self.partition)
-        return str(created["Topics"][0]["TopicId"])
+        return bytes(created["Topics"][0]["TopicId"].bytes)
 
     def configure(self, kind: int, name: str, settings: Settings) -> None:
         configs = [{"Name": key, "Value": str(value)} for key, value in settings.items()]
@@ -173,7 +172,7 @@ def test_committed_records_that_two_old_volumes_lack_are_set_aside() -> None:
         assert cluster.rescued(2) == list(range(100, 200))
 
 
-def recreate_unnoticed(cluster: Brokers) -> str:
+def recreate_unnoticed(cluster: Brokers) -> bytes:
     """Leaves brokers 2 and 3 down with the logs of an earlier topic `t`, and only broker 2 eligible. Returns the new id."""
     cluster.create([2, 3], min_isr=1)
     cluster.write(range(1))
@@ -189,7 +188,7 @@ def recreate_unnoticed(cluster: Brokers) -> str:
 def test_a_recreated_topic_gets_a_leader_if_a_snapshot_hides_the_deletion(server: str) -> None:
     with Brokers(server, nodes=3, settings={"metadata.log.max.record.bytes.between.snapshots": 1}) as cluster:
         topic_id = recreate_unnoticed(cluster)
-        snapshot = until("a snapshot has the new topic", lambda: cluster.snapshot_with(base64.urlsafe_b64decode(f"{topic_id}==")))
+        snapshot = until("a snapshot has the new topic", lambda: cluster.snapshot_with(topic_id))
 
         # Broker 2 would fetch this snapshot once the controller has deleted the records before it.
         for file in (cluster.volume(2) / METADATA_LOG).glob("0*"):
