@@ -12,7 +12,7 @@ from harness.browser import Browser, expect
 from harness.cluster import Cluster
 from harness.lab import Lab
 from harness.user import EVERYTHING, User
-from harness.waiting import PATIENCE_SECONDS, until
+from harness.waiting import PATIENCE_SECONDS
 from harness.worker import JSON_CONVERTER, Worker
 
 ID = {"field": "id", "type": "int32"}
@@ -84,6 +84,7 @@ def until_committed(worker: Worker, connector: str, offset: int) -> None:
     ("topic", "condition"),
     [
         ("flat", "payload->amount > 100"),
+        ("flat", "TO_BYTES(payload->amount, 'base64') = TO_BYTES('2EE0', 'hex')"),
         ("flat", "amount > 100 AND day > '2027-01-01'"),
         ("orders", "amount > 100 AND after->amount = 120 AND payload->after->amount > 100"),
         ("orders", "created > '2027-01-02 04:32:49.179256'"),
@@ -108,10 +109,29 @@ def test_times_keep_their_microseconds(user: User) -> None:
 
 
 def test_a_star_shows_rows_to_people_and_the_record_to_programs(user: User) -> None:
-    heading, first = (line.split() for line in user.run("sql", "SELECT * FROM orders LIMIT 1").stdout.splitlines())
-    assert heading == ["op", "id", "amount", "day", "created", "source"]
-    assert first == ["r", "1", "19.90", "2027-01-01", "2027-01-02T04:32:49.179256", "web"]
-    assert list(json.loads(user.run("sql", "--json", "SELECT * FROM orders LIMIT 1").stdout)) == ["ROWKEY", "schema", "payload"]
+    def shown(topic: str) -> list[dict[str, Any]]:
+        answer = post(user, "console", "/api/sql", json.dumps({"statement": f"SELECT * FROM {topic}", "rows": True}))
+        return [{column["name"]: cell for column, cell in zip(answer["columns"], row, strict=True)} for row in answer["rows"]]
+
+    deleted = shown("orders")[2]
+    assert list(deleted) == ["op", "id", "amount", "day", "created", "source"]
+    assert (deleted["op"], deleted["day"], deleted["source"]) == ("d", "2027-01-01", "web")
+    assert user.run("sql", "SELECT * FROM orders").stdout.split()[:3] == ["ROWKEY", "schema", "payload"]
+
+    user.produce("audit", {"value": {"op": "u", "source": "web", "after": {"id": 1}, "reason": "typo"}})
+    assert shown("audit") == [{"op": "u", "id": 1, "reason": "typo"}]
+    user.produce("audit", {"value": {"note": "other"}})
+    assert list(shown("audit")[0]) == ["op", "source", "after", "reason", "note"]
+
+
+def test_a_query_that_copies_or_decodes_a_decimal_gets_its_bytes(user: User) -> None:
+    assert json.loads(user.run("sql", "--json", "SELECT * FROM flat WHERE amount > 100").stdout)["payload"] == INK
+
+    parts = [{"field": "scale", "type": "int32"}, {"field": "value", "type": "bytes"}]
+    field = {"field": "n", "type": "struct", "name": "io.debezium.data.VariableScaleDecimal", "fields": parts}
+    user.produce("scaled", {"value": envelope({"type": "struct", "fields": [field]}, {"n": {"scale": 2, "value": "B8Y="}})})
+    assert select(user, "SELECT payload->n->scale, n FROM scaled") == ["2,19.90"]
+    assert select(user, "SELECT payload->n FROM scaled") == ["19.90"]
 
 
 def test_a_table_has_the_present_rows(user: User) -> None:
@@ -184,6 +204,13 @@ def test_parquet_has_a_typed_row_for_each_change(worker: Worker, tmp_path: Path)
     assert duckdb.query(f"SELECT DISTINCT typeof(amount), typeof(day), typeof(created) FROM {files}") == [["DECIMAL(38,2)", "DATE", "TIMESTAMP"]]
 
 
+def test_parquet_keeps_null_in_a_field_with_a_default(user: User, worker: Worker, tmp_path: Path) -> None:
+    user.produce("nulls", {"value": envelope({"type": "struct", "fields": [ID | {"optional": True, "default": 7}]}, {"id": None})})
+    worker.put("nulls", sink("nulls", tmp_path, "parquet"))
+    until_committed(worker, "nulls", 1)
+    assert duckdb.query(f"SELECT id FROM '{tmp_path}/*.parquet'") == [["NULL"]]
+
+
 @pytest.mark.parametrize("was_complete", [False, True])
 def test_an_interrupted_write_of_parquet_has_each_row_once(user: User, worker: Worker, tmp_path: Path, was_complete: bool) -> None:
     topic = f"interrupted-{was_complete}"
@@ -194,7 +221,8 @@ def test_an_interrupted_write_of_parquet_has_each_row_once(user: User, worker: W
         """Starts where a task has crashed that had planned to write the first two records."""
         consumer = Consumer({"bootstrap.servers": user.cluster.bootstrap, "group.id": f"connect-{connector}"})
         consumer.committed([TopicPartition(topic, 0)], PATIENCE_SECONDS)
-        consumer.commit(offsets=[TopicPartition(topic, 0, 0, "parquet 2 7")], asynchronous=False)
+        # This client appends a zero byte, which the space keeps out of the number.
+        consumer.commit(offsets=[TopicPartition(topic, 0, 0, "parquet 2 7 ")], asynchronous=False)
         consumer.close()
         worker.put(connector, sink(topic, tmp_path, "parquet"))
         until_committed(worker, connector, 3)
@@ -213,6 +241,6 @@ def test_an_interrupted_write_of_parquet_has_each_row_once(user: User, worker: W
 def test_parquet_keeps_to_the_allowed_paths(lab: Lab, tmp_path: Path) -> None:
     (tmp_path / "allowed").mkdir()
     worker = Worker(Cluster(lab), {"milena.connect.allowed.paths": tmp_path / "allowed"})
-    worker.put("lake", sink("orders", tmp_path / "other", "parquet"))
-    assert "milena.connect.allowed.paths" in until("the task fails", worker.failures)["lake"]
+    with pytest.raises(AssertionError, match="it leads outside the paths"):
+        worker.put("lake", sink("orders", tmp_path / "other", "parquet"))
     assert not (tmp_path / "other").exists()

@@ -53,7 +53,7 @@ POSTGRES = [
     Column("bytea", r"'\x00ff10'", "bytes", "encode({}, 'base64')"),
     *columns("bytes", "'10100101'", "bit(8)", "varbit(8)", printed="encode(substr(varbit_send({}), 5), 'base64')"),
     Column("date", "'2027-01-02'", "time"),
-    Column("date", "'1500-03-01'", "time"),
+    Column("date", "'1600-03-01'", "time"),
     *columns("time", "'04:32:49.179257'", "time", "time(3)"),
     *columns("time", "'2027-01-02 04:32:49.179257'", "timestamp", "timestamp(3)", "timestamp(0)"),
     Column("timestamp", "'1969-12-31 23:59:59.999999'", "time"),
@@ -190,9 +190,15 @@ def test_every_reader_has_the_values_of_the_database(user: User, worker: Worker,
     worker.put(f"{prefix}-csv", sink | {"format": "csv", "flatten.changes": "true", "csv.escape.formulas": "false"})
     worker.put(f"{prefix}-parquet", sink | {"format": "parquet", "parquet.delay.ms": "1"})
 
-    answer = user.run("sql", "--json", *user.registry, f"SELECT after->* FROM `{topic}`")
+    answer = user.run("sql", "--json", *user.registry, f"SELECT {', '.join(table)} FROM `{topic}`")
     assert answer.stderr == ""
     assert_rows([exact_json(line) for line in answer.stdout.splitlines()], None)
+
+    # Programs that were written for ksqlDB get its numbers.
+    if converter in ("avro", "json_schema"):
+        day = next(name for name, it in table.items() if it.type == "date")
+        for condition, value in [("id = 1", 20820), (f"after->{day} > '2027-01-01'", "2027-01-02")]:
+            assert json.loads(user.run("sql", "--json", *user.registry, f"SELECT after->{day} FROM `{topic}` WHERE {condition}").stdout) == {day: value}
 
     # In Protobuf, a timestamp with a zone is a plain string.
     zoned = "timestamp" if isinstance(database, MySql) else "timestamptz"

@@ -102,6 +102,11 @@ pub trait Sink: Send {
     /// Makes all taken records durable. The runtime then commits their offsets.
     fn flush(&mut self) -> BoxFuture<'_, Result<()>>;
 
+    /// Whether its value converter leaves null in a field with a default, unless told otherwise.
+    fn keeps_nulls(&self) -> bool {
+        false
+    }
+
     /// The sink itself, if it decides when to write. The answer must never change.
     fn staged(&mut self) -> Option<&mut dyn StagedSink> {
         None

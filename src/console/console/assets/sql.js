@@ -77,7 +77,7 @@ export async function sqlPage(page) {
 
     const began = Date.now();
     try {
-      const answer = await api.post("sql", {}, { statement, from_beginning: isFromBeginning }, signal, keepDigits);
+      const answer = await api.post("sql", {}, { statement, from_beginning: isFromBeginning, rows: true }, signal, keepDigits);
       replace(result, answer.results ? answer.results.map(entityOf) : rowsOf(answer, Date.now() - began));
     } catch (error) {
       if (!signal.aborted) {

@@ -11,7 +11,7 @@ use milena_sql_core::{
     BoundExpr, Column, Context, Env, Scope, SqlError, SqlType, Value, parse_expression,
 };
 use milena_sql_formats::filtering::plain_value;
-use milena_sql_formats::{Content, Typing};
+use milena_sql_formats::{Content, Typing, unpacks_decimals};
 use milena_types::{PartitionIndex, Timestamp};
 
 use crate::data::{Data, Decoded, Shown};
@@ -44,6 +44,7 @@ pub struct Condition {
 /// A row has the values of `fields`, and then those of `pseudo_columns`.
 struct ParsedCondition {
     expression: Expr,
+    keeps_decimals: bool,
     fields: Vec<Name>,
     pseudo_columns: Vec<(Column, Source)>,
 }
@@ -173,7 +174,9 @@ impl Condition {
             }
 
             for binding in typed.into_iter().chain([&self.untyped]) {
-                if let Some(read) = content.fields(names, &binding.types) {
+                if let Some(read) =
+                    content.fields(names, &binding.types, self.parsed.keeps_decimals)
+                {
                     expression = &binding.expression;
                     fields = read;
                     break;
@@ -216,6 +219,7 @@ impl ParsedCondition {
             }
         }
         ParsedCondition {
+            keeps_decimals: unpacks_decimals(&expression),
             expression,
             fields,
             pseudo_columns,

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use milena_schema::{Form, Schema};
 use milena_sql_core::SqlType;
+use milena_sql_core::ast::{Expr, ExprKind};
 
 use crate::Format;
 use crate::json_read::{BytesAs, Mark, Meaning, Parsed, Parser};
@@ -369,15 +370,34 @@ fn is_change(has: impl Fn(&str) -> bool) -> bool {
     has("op") && has("source") && (has("after") || has("before"))
 }
 
-/// Where the member starts that a name means:
-/// in the outermost layer that has the name, the last with that exact
-/// spelling, or else the first in another case that is not null.
+/// Whether `expr` may decode a decimal of Connect itself, and so needs the stored form.
+pub fn unpacks_decimals(expr: &Expr) -> bool {
+    let is_among =
+        |name: &str, names: &[&str]| names.iter().any(|it| it.eq_ignore_ascii_case(name));
+    let unpacks = |expr: &Expr| match &expr.kind {
+        ExprKind::Call { name, .. } => is_among(name, &["TO_BYTES", "ENCODE"]),
+        ExprKind::Cast { ty, .. } => *ty == SqlType::Bytes,
+        // A table may have columns of these names.
+        ExprKind::Field { base, field }
+            if let ExprKind::Column { name, .. } | ExprKind::Field { field: name, .. } =
+                &base.kind =>
+        {
+            is_among(&field.text, &["scale", "value"])
+                && !is_among(&name.text, &["payload", "before", "after"])
+        }
+        _ => false,
+    };
+    !expr.find(&unpacks).is_empty()
+}
+
+/// The layer and the start of the member that a name means. In the outermost layer that has the
+/// name, that is the last with this spelling, or else the first in another case that is not null.
 pub(crate) fn find_member(
     json: &[u8],
     members: &[Member<'_>],
     name: &str,
     ignores_case: bool,
-) -> Option<usize> {
+) -> Option<(Layer, usize)> {
     let mut found: Option<&Member<'_>> = None;
     for member in members {
         if found.is_some_and(|found| found.layer < member.layer) {
@@ -391,5 +411,5 @@ pub(crate) fn find_member(
             found = Some(member);
         }
     }
-    found.map(|member| member.value.start)
+    found.map(|member| (member.layer, member.value.start))
 }

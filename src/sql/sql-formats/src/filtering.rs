@@ -5,7 +5,7 @@ use milena_sql_core::ast::Name;
 use milena_sql_core::{SqlType, Value};
 
 pub use super::reader::plain_value;
-use crate::content::{Content, find_member};
+use crate::content::{Content, Layer, find_member};
 use crate::json_read::Parser;
 use crate::shape::Typing;
 
@@ -18,18 +18,29 @@ impl Content<'_> {
     }
 
     /// The value of each of `names` that it has. `None` if it is no object, or if a value does not
-    /// fit its entry of `types`.
-    pub fn fields(&self, names: &[Name], types: &[SqlType]) -> Option<Vec<Option<Value>>> {
+    /// fit its entry of `types`. See [`TopicReader::keeps_decimals`](crate::TopicReader).
+    pub fn fields(
+        &self,
+        names: &[Name],
+        types: &[SqlType],
+        keeps_decimals: bool,
+    ) -> Option<Vec<Option<Value>>> {
         let members = self.members().ok()?;
         let mut values = Vec::new();
         for (name, ty) in names.iter().zip(types) {
-            let start = find_member(&self.json, &members, &name.written, !name.quoted);
-            values.push(
-                match start.map(|start| self.filter_parser(start).value(ty)) {
-                    Some(Err(_)) if *ty == SqlType::Any => Some(Value::Null),
-                    read => read.transpose().ok()?,
-                },
-            );
+            let Some((layer, start)) =
+                find_member(&self.json, &members, &name.written, !name.quoted)
+            else {
+                values.push(None);
+                continue;
+            };
+
+            let mut parser = self.filter_parser(start);
+            parser.converts_decimals = !keeps_decimals || layer != Layer::Outer;
+            values.push(match parser.value(ty) {
+                Err(_) if *ty == SqlType::Any => Some(Value::Null),
+                read => Some(read.ok()?),
+            });
         }
         Some(values)
     }

@@ -88,6 +88,8 @@ pub struct Parser<'a> {
     start: usize,
     /// Whether a time of Avro is a time also where any type is wanted.
     pub converts_times: bool,
+    /// Whether a decimal of Connect is a number also where any type is wanted.
+    pub converts_decimals: bool,
     /// Whether times keep their digits beyond milliseconds. A stream or table cannot hold those.
     pub keeps_digits: bool,
 }
@@ -106,6 +108,7 @@ impl<'a> Parser<'a> {
             start: 0,
             keeps_digits: false,
             converts_times: false,
+            converts_decimals: true,
         }
     }
 
@@ -268,7 +271,7 @@ impl<'a> Parser<'a> {
             .marks
             .binary_search_by_key(&self.position(), |(start, _)| *start);
         let (_, meaning) = self.marks[found.ok()?];
-        let wants_number = ty.is_number() || *ty == SqlType::Any;
+        let wants_number = ty.is_number() || (*ty == SqlType::Any && self.converts_decimals);
 
         // A value that is not what its schema says is read as if it had no mark.
         let mut ahead = self.clone();

@@ -22,7 +22,7 @@ mod shape;
 mod topic_reader;
 mod writer;
 
-pub use content::{Content, Layer, schema_columns};
+pub use content::{Content, Layer, schema_columns, unpacks_decimals};
 pub use inference::NameCase;
 pub use layout::Layouts;
 use milena_schema::Schema;

@@ -11,7 +11,7 @@ use milena_client::{Header, TopicName};
 use milena_schema::{Form, SchemaId};
 use milena_sql_core::Value;
 
-use crate::content::{Content, find_member};
+use crate::content::{Content, Layer, find_member};
 use crate::json_read::{Parser, Wanted};
 use crate::layout::Layouts;
 use crate::reader::untyped;
@@ -42,8 +42,10 @@ pub struct TopicReader {
     /// The slot of `ROWVAL`, if it is read.
     pub whole_value: Option<usize>,
     pub fields: Vec<Wanted>,
-    /// Whether a field may be in an inner [`Layer`](crate::Layer).
+    /// Whether a field may be in an inner [`Layer`].
     pub has_layers: bool,
+    /// Whether the outermost fields of the type ANY have their decimals as they are stored.
+    pub keeps_decimals: bool,
     pub layouts: Layouts,
 }
 
@@ -156,6 +158,7 @@ impl TopicReader {
 
     fn read_fields(&self, content: &Content<'_>, row: &mut [Value]) -> Option<Box<str>> {
         let mut parser = content.parser_at(0);
+        parser.converts_decimals = !self.keeps_decimals;
         if !self.has_layers && parser.fields(&self.fields, row).is_ok() && parser.end().is_ok() {
             return content.warning.as_deref().map(partly_parsed);
         }
@@ -172,10 +175,12 @@ impl TopicReader {
         // A value that does not fit its column hides no other.
         let mut problem = None;
         for Wanted { name, ty, slot } in &self.fields {
-            let Some(start) = find_member(&content.json, &members, name, true) else {
+            let Some((layer, start)) = find_member(&content.json, &members, name, true) else {
                 continue;
             };
-            match content.parser_at(start).value(ty) {
+            let mut parser = content.parser_at(start);
+            parser.converts_decimals = !self.keeps_decimals || layer != Layer::Outer;
+            match parser.value(ty) {
                 Ok(value) => row[*slot] = value,
                 Err(why) => _ = problem.get_or_insert_with(|| format!("{name}: {why}")),
             }

@@ -120,6 +120,8 @@ pub struct Source {
     pub whole_value: Option<usize>,
     /// For such a topic: whether its records nest their rows, as those of Connect do.
     pub has_layers: bool,
+    /// For such a topic: see [`TopicReader::keeps_decimals`].
+    pub keeps_decimals: bool,
     pub statement: String,
 }
 
@@ -213,6 +215,7 @@ impl Source {
             whole_value: self.whole_value.filter(|slot| is_wanted(*slot)),
             fields,
             has_layers: self.has_layers,
+            keeps_decimals: self.keeps_decimals,
             layouts: Layouts::cached(),
         }
     }

@@ -74,10 +74,10 @@ struct Rows {
 
 impl Plan {
     fn parse(text: &str) -> Option<Plan> {
-        let (end, id) = text.strip_prefix("parquet ")?.split_once(' ')?;
+        let mut words = text.strip_prefix("parquet ")?.split(' ');
         Some(Plan {
-            end: end.parse().ok()?,
-            id: id.parse().ok()?,
+            end: words.next()?.parse().ok()?,
+            id: words.next()?.parse().ok()?,
         })
     }
 
@@ -254,6 +254,10 @@ impl Sink for ParquetSink {
 
     fn flush(&mut self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async { Ok(()) })
+    }
+
+    fn keeps_nulls(&self) -> bool {
+        true
     }
 
     fn staged(&mut self) -> Option<&mut dyn StagedSink> {

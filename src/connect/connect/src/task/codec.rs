@@ -70,7 +70,7 @@ struct Attempts {
 }
 
 impl<'t> Codec<'t> {
-    pub fn new(task: &'t Task, config: &Config) -> Result<Codec<'t>> {
+    pub fn new(task: &'t Task, config: &Config, keeps_nulls: bool) -> Result<Codec<'t>> {
         // A connector that names a converter inherits none of the worker's keys for it. Kafka
         // Connect does the same, so a connector that is taken over keeps its format.
         let settings = |key: &str| {
@@ -83,8 +83,19 @@ impl<'t> Codec<'t> {
             (from.get(key).unwrap_or_default(), from.under(&prefix))
         };
         let (key_class, key_config) = settings("key.converter");
-        let (value_class, value_config) = settings("value.converter");
+        let (value_class, mut value_config) = settings("value.converter");
         let (header_class, header_config) = settings("header.converter");
+        if keeps_nulls {
+            for (key, value) in [
+                ("replace.null.with.default", "false"),
+                ("ignore.default.for.nullables", "true"),
+            ] {
+                value_config
+                    .0
+                    .entry(key.to_owned())
+                    .or_insert_with(|| value.to_owned());
+            }
+        }
 
         Ok(Codec {
             task,

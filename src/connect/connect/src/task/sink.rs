@@ -81,10 +81,10 @@ impl<'t> Running<'t> {
         open: fn(Context) -> Opening<dyn Sink>,
         undecided: &Arc<Undecided>,
     ) -> Result<Self> {
-        let codec = Codec::new(task, config)?;
         let settings = task.client_settings(config, false);
         let dead_letters = DeadLetters::open(task, config, &settings).await?;
         let sink = open(task.context(&task.with_inherited(config), Vec::new())).await?;
+        let codec = Codec::new(task, config, sink.keeps_nulls())?;
         task.monitoring.replace(sink.monitor());
 
         let cluster_id = task.worker.cluster_id().await?.unwrap_or_default();

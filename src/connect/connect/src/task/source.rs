@@ -83,7 +83,7 @@ async fn prepare<'t>(
 ) -> Result<(Reader<'t>, Writer<'t>)> {
     let worker = &task.worker;
     let settings = task.client_settings(config, is_exact);
-    let codec = Codec::new(task, config)?;
+    let codec = Codec::new(task, config, false)?;
     let client = worker
         .client_of(Role::Producer, config, &settings.producer_client)
         .await?;

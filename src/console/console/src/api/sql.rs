@@ -30,6 +30,9 @@ struct Body {
     statement: String,
     #[serde(default)]
     from_beginning: bool,
+    /// Whether `SELECT *` shows the rows inside the records of Connect.
+    #[serde(default)]
+    rows: bool,
 }
 
 #[derive(PartialEq, Eq, Debug)]
@@ -81,7 +84,8 @@ pub async fn run(call: &Call<'_>) -> Result<String> {
         } else {
             QUERY_TIME_MAX
         };
-        return query(call, &server, &request, time_max).await;
+        let target = format!("{QUERY_TARGET}&rows={}", body.rows);
+        return query(call, &server, &target, &request, time_max).await;
     }
 
     let request = json!({ "ksql": statement, "streamsProperties": properties });
@@ -155,6 +159,7 @@ fn is_push(text: &str) -> bool {
 async fn query(
     call: &Call<'_>,
     server: &HttpClient,
+    target: &str,
     request: &Json,
     time_max: Duration,
 ) -> Result<String> {
@@ -177,7 +182,7 @@ async fn query(
 
     // The server ends the query when the connection closes.
     let body = ("application/json", request.to_string().into());
-    let stream = server.stream(Method::POST, QUERY_TARGET, Some(body), &mut receive);
+    let stream = server.stream(Method::POST, target, Some(body), &mut receive);
     let ended = call.client().runtime().timeout(time_max, stream).await;
     let is_cut = is_full || ended.is_err();
 

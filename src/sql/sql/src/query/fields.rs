@@ -19,6 +19,7 @@ const COLUMNS_MAX: usize = 1000;
 const SCHEMAS_MAX: usize = 100;
 
 /// What a sample shows of the values.
+#[derive(Clone)]
 pub struct Sampled {
     /// That of the newest schema, or JSON if there is none. `None` if most values have no fields.
     pub format: Format,
@@ -27,6 +28,8 @@ pub struct Sampled {
     pub payload: Vec<(String, SqlType)>,
     /// The fields of [`Layer::Row`].
     pub row: Vec<(String, SqlType)>,
+    /// The innermost layer, if that is the same for all values with fields.
+    pub innermost: Option<Layer>,
 }
 
 pub async fn sampled_fields(
@@ -54,6 +57,8 @@ pub async fn sampled_fields(
         typing,
         layouts: Layouts::cached(),
         columns: Default::default(),
+        innermost: BTreeSet::new(),
+        last_added: Vec::new(),
     };
     let mut format = None;
     let mut with_fields = 0;
@@ -103,6 +108,7 @@ pub async fn sampled_fields(
             fields: Vec::new(),
             payload: Vec::new(),
             row: Vec::new(),
+            innermost: None,
         });
     }
 
@@ -112,6 +118,11 @@ pub async fn sampled_fields(
         fields,
         payload,
         row,
+        innermost: columns
+            .innermost
+            .first()
+            .copied()
+            .filter(|_| columns.innermost.len() == 1),
     })
 }
 
@@ -138,6 +149,10 @@ struct Layers {
     typing: Typing,
     layouts: Layouts,
     columns: [Columns; 3],
+    /// The innermost layer of each value.
+    innermost: BTreeSet<Layer>,
+    /// Most records have the fields of the one before.
+    last_added: Vec<(Layer, String, SqlType)>,
 }
 
 impl Layers {
@@ -187,6 +202,13 @@ impl Layers {
     }
 
     fn add_columns(&mut self, columns: &[(Layer, String, SqlType)]) {
+        if self.last_added == columns {
+            return;
+        }
+        self.last_added = columns.to_vec();
+
+        self.innermost
+            .extend(columns.last().map(|(layer, ..)| *layer));
         for of_layer in columns.chunk_by(|left, right| left.0 == right.0) {
             let (layer, ..) = of_layer[0];
             let fields = of_layer.iter().take(COLUMNS_MAX);

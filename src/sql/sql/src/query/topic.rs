@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use milena_client::{Record, TopicName};
 use milena_sql_core::ast::{ColumnRole, Expr, ExprKind, Name, Query, SelectItem, SourceKind};
-use milena_sql_core::{SqlError, SqlType, closest};
-use milena_sql_formats::{Encoding, Format, Typing};
+use milena_sql_core::{Context, SqlError, SqlType, closest, parse_expression};
+use milena_sql_formats::{Encoding, Format, Layer, Typing, unpacks_decimals};
 
 use super::fields::{Sampled, sampled_fields};
 use crate::catalogue::{Catalogue, inputs};
@@ -15,6 +15,19 @@ use crate::services::Services;
 use crate::source::{PSEUDO_COLUMNS, Source, SourceColumn, slot};
 
 const WHOLE_VALUE: &str = "ROWVAL";
+/// What Connect and Debezium put around a row.
+const WRAPPING: [&str; 10] = [
+    "schema",
+    "payload",
+    "before",
+    "after",
+    "source",
+    "op",
+    "transaction",
+    "ts_ms",
+    "ts_us",
+    "ts_ns",
+];
 
 /// The topic with exactly this name, or else the only one that differs in case.
 pub fn find<'a>(
@@ -151,13 +164,49 @@ pub async fn plan(
         ))
     };
 
-    let error = match plan_with(sampled_fields(services, sample, Typing::Logical).await?) {
+    // In ksqlDB the times of Debezium are numbers. Programs expect those in the outermost fields,
+    // and users write `created / 1000`. The first typing for which the query is valid counts.
+    let logical = sampled_fields(services, sample, Typing::Logical).await?;
+    if logical.format.in_registry().is_some() {
+        let Sampled { fields, .. } = sampled_fields(services, sample, Typing::Stored).await?;
+        if let Ok(planned) = plan_with(Sampled {
+            fields,
+            ..logical.clone()
+        }) {
+            return Ok(planned);
+        }
+    }
+
+    let error = match plan_with(logical) {
         Ok(planned) => return Ok(planned),
         Err(error) => error,
     };
-
-    // In ksqlDB the times of Debezium are numbers, so its users write `created / 1000`.
     plan_with(sampled_fields(services, sample, Typing::Stored).await?).or(Err(error))
+}
+
+/// Whether `query` decodes decimals itself, or only copies a `payload`, which must then still fit
+/// its schema.
+fn keeps_decimals(query: &Query, has_payload: bool) -> bool {
+    let mut exprs = Vec::from_iter(
+        query
+            .filter
+            .iter()
+            .chain(&query.partition_by)
+            .chain(&query.group_by)
+            .chain(&query.having),
+    );
+    exprs.extend(query.order_by.iter().map(|sort| &sort.expr));
+    for item in &query.select {
+        if let SelectItem::Expr { expr, .. } = item
+            && !matches!(expr.kind, ExprKind::Column { .. })
+        {
+            exprs.push(expr);
+        }
+    }
+
+    let mut names = exprs.iter().flat_map(|expr| expr.columns());
+    let reads_payload = names.any(|(_, name)| name.text.eq_ignore_ascii_case("payload"));
+    (has_payload && !reads_payload) || exprs.iter().any(|expr| unpacks_decimals(expr))
 }
 
 /// `query` with the fields of the nested row in place of its lone `*`.
@@ -170,16 +219,20 @@ fn selecting_rows(query: &Query, sampled: &Sampled) -> Option<Query> {
         return None;
     }
 
+    let column = |name: &str| SelectItem::Expr {
+        expr: Expr::column(None, name),
+        alias: None,
+    };
     let mut outer = Vec::from_iter(&sampled.fields);
-    let mut exprs = Vec::new();
-    let (holder, fields) = if !sampled.row.is_empty() {
-        outer.extend(&sampled.payload);
-        exprs.push(Expr::column(None, "op"));
-        ("after", &sampled.row)
-    } else if !sampled.payload.is_empty() {
-        ("payload", &sampled.payload)
-    } else {
-        return None;
+    let mut select = Vec::new();
+    let (holder, fields) = match sampled.innermost? {
+        Layer::Outer => return None,
+        Layer::Payload => ("payload", &sampled.payload),
+        Layer::Row => {
+            outer.extend(&sampled.payload);
+            select.push(column("op"));
+            ("COALESCE(after, before)", &sampled.row)
+        }
     };
 
     for (name, _) in fields {
@@ -187,22 +240,28 @@ fn selecting_rows(query: &Query, sampled: &Sampled) -> Option<Query> {
             || outer
                 .iter()
                 .any(|(outer, _)| outer.eq_ignore_ascii_case(name));
-        if is_hidden {
-            let kind = ExprKind::Field {
-                base: Expr::column(None, holder).into(),
-                field: Name::exact(name),
-            };
-            exprs.push(Expr { kind, at: query.at });
-        } else {
-            exprs.push(Expr::column(None, name));
+        if !is_hidden {
+            select.push(column(name));
+            continue;
+        }
+
+        let base = parse_expression(holder, &Context::default()).expect("a constant expression");
+        let kind = ExprKind::Field {
+            base: base.into(),
+            field: Name::exact(name),
+        };
+        select.push(SelectItem::Expr {
+            expr: Expr { kind, at: query.at },
+            alias: None,
+        });
+    }
+    for (name, _) in outer {
+        if !WRAPPING.contains(&name.as_str()) {
+            select.push(column(name));
         }
     }
-
-    let select = exprs
-        .into_iter()
-        .map(|expr| SelectItem::Expr { expr, alias: None });
     Some(Query {
-        select: select.collect(),
+        select,
         ..query.clone()
     })
 }
@@ -219,6 +278,7 @@ fn define(
         mut fields,
         payload,
         row,
+        ..
     } = sampled;
     let has_layers = sample.is_empty() || !payload.is_empty() || !row.is_empty();
     fields.retain(|(name, _)| !is_pseudo(name));
@@ -314,6 +374,7 @@ fn define(
         is_topic: true,
         whole_value,
         has_layers,
+        keeps_decimals: keeps_decimals(query, !payload.is_empty()),
         statement: String::new(),
     };
     Ok((source, unsampled))

@@ -9,10 +9,11 @@ use serde_json::{Map, Value as Json, json};
 
 use super::asserts::Place;
 use super::bodies::{error_entity, json_of};
-use super::results::Shape;
+use super::results::{Extras, Shape};
 use super::{Server, timeout_of};
 use crate::catalogue::Catalogue;
 use crate::error::{Error, Result, refuse};
+use crate::query::Star;
 use crate::settings::{Session, check_key, is_ignored, properties_of};
 
 /// The release of ksqlDB whose API this is. Its clients compare it with their own.
@@ -141,7 +142,15 @@ impl Server {
 
     async fn query(&self, request: &Request, caller: Caller, shape: Shape) -> Result<Response> {
         let target = Target::parse(&request.uri().to_string());
-        let streams_warnings = target.is_some_and(|target| target.flag("warnings"));
+        let flag = |name| target.as_ref().is_some_and(|target| target.flag(name));
+        let extras = Extras {
+            streams_warnings: flag("warnings"),
+            star: if flag("rows") {
+                Star::Row
+            } else {
+                Star::Fields
+            },
+        };
 
         let catalogue = self.log.catch_up().await?;
         let (mut statements, session) = statements(request.body(), &catalogue)?;
@@ -156,7 +165,7 @@ impl Server {
 
         let text = shown(&parsed);
         Ok(this
-            .stream(parsed, catalogue, session, caller, shape, streams_warnings)
+            .stream(parsed, catalogue, session, caller, shape, extras)
             .await
             .unwrap_or_else(|error| statement_error(&error, &text, Vec::new())))
     }

@@ -145,6 +145,12 @@ impl Encoder {
     }
 }
 
+/// What a request asks for that ksqlDB does not have.
+pub(super) struct Extras {
+    pub streams_warnings: bool,
+    pub star: Star,
+}
+
 impl Server {
     /// Returns whether there was such a query. Only administrators may close those of other users.
     pub(super) async fn close_transient(&self, id: &str, caller: &Caller) -> Result<bool> {
@@ -193,7 +199,10 @@ impl Server {
         mut session: Session,
         caller: Caller,
         shape: Shape,
-        streams_warnings: bool,
+        Extras {
+            streams_warnings,
+            star,
+        }: Extras,
     ) -> Result<Response> {
         // The lines of `PRINT` are plain text, which no JSON array may enclose.
         let (is_pull, shape) = match &parsed.statement {
@@ -238,7 +247,7 @@ impl Server {
             let limits = Limits::new(&properties, Some(&self.settings.properties));
             let cluster = &self.cluster.for_caller(caller);
             let run = Run {
-                star: Star::Fields,
+                star,
                 cluster,
                 catalogue: &catalogue,
                 properties: &properties,

@@ -124,7 +124,8 @@ impl Sql {
         let mut shell =
             Shell::new(runtime, brokers, server, &settings).map_err(|error| error.to_string())?;
         shell.session = self.session()?;
-        shell.is_for_people = self.format == Format::Table && !self.json;
+        shell.is_for_people =
+            self.format == Format::Table && !self.json && io::stdout().is_terminal();
         Ok(shell)
     }
 
