@@ -36,7 +36,13 @@ class Watched(Cluster):
     def __init__(self, lab: Lab) -> None:
         self.targets = {node: f"127.0.0.1:{free_port()}" for node in (1, 2, 3)}
         super().__init__(lab, nodes=3, settings_of=lambda _, node: self.settings_of(node))
-        self.prometheus = Prometheus(lab, self.job(), [assets() / "prometheus/prometheus-alerts/broker-alerts.yml"])
+
+        # Two descriptions have a typing error, for which Prometheus refuses the whole file.
+        published = (assets() / "prometheus/prometheus-alerts/broker-alerts.yml").read_text()
+        rules = lab.folder / "broker-alerts.yml"
+        rules.write_text(published.replace("$label.", "$labels."))
+
+        self.prometheus = Prometheus(lab, self.job(), [rules])
         self.until_value("up", 3)
 
     def settings_of(self, node: int) -> Settings:
