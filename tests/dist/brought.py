@@ -41,7 +41,8 @@ def refusal(container: Container) -> str:
 
 def check_records_outlive_the_container(engine: Engine) -> None:
     of_bitnami = ["/bitnami", "/bitnami/kafka", "/bitnami/kafka/data"]
-    for path in [*of_bitnami, "/kafka", "/tmp/kafka-logs", "/tmp/kraft-combined-logs", "/var/lib/kafka", "/var/lib/kafka/data"]:
+    of_apache = ["/tmp/kafka-logs", "/tmp/kraft-combined-logs"]
+    for path in [*of_bitnami, *of_apache, "/kafka", "/kafka/data", "/var/lib/kafka", "/var/lib/kafka/data"]:
         with Project(engine, {"broker": with_volumes(path)}) as project:
             project.up()
             stock_client.write(BROKER, path)
@@ -75,6 +76,48 @@ def check_data_beside_a_volume_still_opens(engine: Engine) -> None:
         project.services["broker"] = with_volumes("/bitnami/kafka")
         project.up()
         assert records().strip() == "earlier"
+
+
+def check_an_unused_volume_is_named(engine: Engine) -> None:
+    for paths, directory, unused in [
+        (["/data"], None, ["/data"]),
+        (["/data", "/var/lib/kafka"], None, []),
+        (["/var/lib/kafka"], "/tmp/logs", ["/var/lib/kafka"]),
+        (["/data", "/kafka"], "/kafka", []),
+    ]:
+        service = with_volumes(*paths) | {"environment": {"KAFKA_LOG_DIRS": directory}}
+        with Project(engine, {"broker": service}) as project:
+            project.up()
+            assert re.findall(r"outside the volume at (\S+),", project.containers["broker"].log()) == unused
+
+
+def check_a_script_leaves_a_note_in_the_volume(engine: Engine) -> None:
+    command = ["bash", "-c", "date >>/var/lib/kafka/data/starts.txt && exec /etc/confluent/docker/run"]
+    with Project(engine, {"broker": with_volumes("/var/lib/kafka/data") | {"command": command}}) as project:
+        project.up()
+        stock_client.write_and_read(BROKER, "beside the note")
+
+
+def check_variables_of_debezium(engine: Engine) -> None:
+    with_kraft = {"NODE_ID": "5", "NODE_ROLE": "combined", "KAFKA_CONTROLLER_QUORUM_VOTERS": "5@broker:9093"}
+    for variables in [{"BROKER_ID": "5", "ZOOKEEPER_CONNECT": "localhost:2181"}, with_kraft]:
+        service = with_volumes("/kafka/data") | {"environment": variables | {"CREATE_TOPICS": "parcels:3:1"}}
+        with Project(engine, {"broker": service}) as project:
+            project.up()
+            container = project.containers["broker"]
+            assert re.search(f"(?s)broker 5 at {container.address}:9092.*with 3 partitions", run("kcat", "-L", "-b", BROKER))
+            assert (project.volumes / "-kafka-data/5/meta.properties").exists()
+            assert container.execute("/kafka/bin/kafka-topics.sh", "--bootstrap-server", BROKER, "--list") == "parcels\n"
+
+
+def check_commands_for_strimzi(engine: Engine) -> None:
+    start = f"bin/kafka-server-start.sh config/server.properties --override advertised.listeners=PLAINTEXT://{BROKER}"
+    formatting = "./bin/kafka-storage.sh format --standalone -t $(./bin/kafka-storage.sh random-uuid) -c ./config/server.properties"
+    zookeeper = {"command": ["bin/zookeeper-server-start.sh", "config/zookeeper.properties"]}
+    for script in [start, f"{formatting} && {start}"]:
+        with Project(engine, {"zookeeper": zookeeper, "broker": {"command": ["sh", "-c", script]}}) as project:
+            project.up()
+            stock_client.write_and_read(BROKER, "relative")
 
 
 def check_two_sets_of_data_are_both_named(engine: Engine) -> None:
@@ -185,6 +228,10 @@ def check_the_printed_lines_join_brokers(engine: Engine) -> None:
 CHECKS = [
     check_records_outlive_the_container,
     check_data_beside_a_volume_still_opens,
+    check_an_unused_volume_is_named,
+    check_a_script_leaves_a_note_in_the_volume,
+    check_variables_of_debezium,
+    check_commands_for_strimzi,
     check_two_sets_of_data_are_both_named,
     check_a_volume_of_another_user_names_the_cure,
     check_a_mounted_file_demands_logins,

@@ -1,6 +1,7 @@
 """Starts what the Compose files describe, on the stand-in engine."""
 
 import json
+import re
 import urllib.request
 from pathlib import Path
 
@@ -46,3 +47,16 @@ def check_three_nodes(engine: Engine) -> None:
         stock_client.write_and_read("localhost:9094", "from the host")
         stock_client.write_and_read("milena-1:19092", "from a container")
         check_three_replicas("localhost:9092")
+
+
+def check_translation_from_redpanda(engine: Engine) -> None:
+    manual = (DEPLOY.parent / "docs/operate/containers.md").read_text()
+    [example] = re.findall(r"(?s)### From Redpanda.*?```yaml\n(.*?)```", manual)
+    file = engine.scratch / "redpanda.yaml"
+    file.write_text(example)
+
+    with Project(engine, services_in(file)) as project:
+        project.up()
+        stock_client.write_and_read("localhost:19092", "from the host")
+        stock_client.write_and_read("redpanda:9092", "from a container")
+        wait_for("http://redpanda:8081/subjects")

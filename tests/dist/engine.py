@@ -4,6 +4,7 @@ The caller must be root, in network and mount namespaces of its own, which play 
 container has its own address on a bridge there, its own processes, and a copy of the image.
 """
 
+import hashlib
 import itertools
 import json
 import os
@@ -167,8 +168,8 @@ class Container:
     def start(self, variables: Mapping[str, str], command: Sequence[str] | None = None) -> None:
         root = shlex.quote(str(self.root))
         steps = [f"hostname {self.name}", f"mount --bind {root} {root}"]
-        steps += [f"mount --bind {root}{path} {root}{path}" for path in self.volumes]
-        for path, source in sorted(self.mounts.items()):
+        anonymous = {path: self._anonymous_volume(path) for path in self.volumes}
+        for path, source in sorted((anonymous | self.mounts).items()):
             target = shlex.quote(f"{self.root}{path}")
             create = f"mkdir -p {target}" if source.is_dir() else f"install -D /dev/null {target}"
             steps += [create, f"mount --bind {shlex.quote(str(source))} {target}"]
@@ -216,6 +217,13 @@ class Container:
             return text in self.log()
 
         wait_until(f"`{text}` in the log", is_there)
+
+    def _anonymous_volume(self, path: str) -> Path:
+        """As in Docker, its name has 64 hexadecimal digits."""
+        volume = self.engine.scratch / hashlib.sha256(f"{self.root}{path}".encode()).hexdigest()
+        if not volume.exists():
+            run("cp", "--archive", f"{self.root}{path}", volume)
+        return volume
 
     def _inside(self, variables: Mapping[str, str], command: Sequence[str]) -> list[str]:
         config = self.engine.config

@@ -22,7 +22,7 @@ from engine import GATEWAY, Engine, run
 from project import READY, Project, Service, names_of, services_in
 
 ROOT = Path(__file__).resolve().parents[2]
-KAFKA_IMAGE = r"(apache/kafka(-native)?|cp-kafka|cp-server|bitnami\w*/kafka|wurstmeister/kafka)(:|$)"
+KAFKA_IMAGE = r"(apache/kafka(-native)?|cp-kafka|cp-server|bitnami\w*/kafka|(wurstmeister|debezium|strimzi|ubuntu)/kafka|milena)(:|$)"
 FOREIGN_ADDRESS = r"\b(?!127\.|0\.)\d+\.\d+\.\d+\.\d+\b"
 
 

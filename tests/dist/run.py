@@ -157,6 +157,7 @@ def check_all(packages: Path, scratch: Path) -> None:
 
     deployments.check_one_node(engine)
     deployments.check_three_nodes(engine)
+    deployments.check_translation_from_redpanda(engine)
     print("ok: the Compose files")
 
     # tests/kubernetes runs the chart's sources.

@@ -27,7 +27,7 @@ class Kubelet:
         self._pods: dict[str, Pod] = {}
 
         self._register()
-        for work in [self._run_pods, self._make_volumes, self._serve_logs]:
+        for work in [self._run_pods, self._name_services, self._make_volumes, self._serve_logs]:
             self._spawn(work)
 
     def pods(self, namespace: str) -> list[Pod]:
@@ -69,6 +69,16 @@ class Kubelet:
             if change == "DELETED" or "deletionTimestamp" in described["metadata"]:
                 self._pods[uid].metadata = described["metadata"]
                 self._pods[uid].is_deleted.set()
+
+    def _name_services(self) -> None:
+        lines = {}
+        for change, service in self.plane.watch("services"):
+            address = service["spec"]["clusterIP"]
+            name = "{name}.{namespace}.svc.cluster.local.".format_map(service["metadata"])
+            if change == "ADDED" and address != "None":
+                lines[name] = self._network.add_line(f"{address} {name}")
+            elif change == "DELETED" and name in lines:
+                self._network.publish(lines.pop(name), "")
 
     def _make_volumes(self) -> None:
         for change, claim in self.plane.watch("persistentvolumeclaims"):

@@ -32,6 +32,9 @@ class Pod:
         self.is_deleted = threading.Event()
         self.is_ready = False
         self.restarts = 0
+        # When it first became ready, and when it was told to stop, in Kubernetes' whole seconds.
+        self.ready_at = 0
+        self.stopped_at = 0
 
         self._plane = plane
         self._network = network
@@ -130,6 +133,8 @@ class Pod:
                 next_probe = time.monotonic() + probe["periodSeconds"]
                 failures = 0 if self.passes("readinessProbe") else failures + 1
                 self.is_ready = failures == 0 or (self.is_ready and failures < probe["failureThreshold"])
+                if self.is_ready and not self.ready_at:
+                    self.ready_at = int(time.time())
                 self._report("Running", "running")
             elif time.monotonic() >= next_refresh:
                 next_refresh = time.monotonic() + REFRESH_SECONDS
@@ -142,6 +147,7 @@ class Pod:
         return abs(process.returncode)
 
     def _stop(self, process: subprocess.Popen[bytes]) -> None:
+        self.stopped_at = int(time.time())
         seconds = self.metadata.get("deletionGracePeriodSeconds") or 1
         deadline = time.monotonic() + seconds
         if lifecycle := self._container.get("lifecycle"):
@@ -163,10 +169,11 @@ class Pod:
             "state": {state: details},
             "lastState": self._last_state,
         }
+        since = time.strftime("%FT%TZ", time.gmtime(self.ready_at))
         status = {
             "phase": phase,
             "podIP": self.sandbox.address,
-            "conditions": [{"type": "Ready", "status": str(self.is_ready)}],
+            "conditions": [{"type": "Ready", "status": str(self.is_ready), "lastTransitionTime": since}],
             "containerStatuses": [container],
         }
         if status != self._reported:
@@ -185,7 +192,8 @@ class Pod:
             if "fieldRef" in source:
                 variables[entry["name"]] = fields.get(source["fieldRef"]["fieldPath"], "")
             elif reference := source.get("secretKeyRef"):
-                if secret := self._data("secrets", reference["name"], reference):
+                secret = self._data("secrets", reference["name"], reference)
+                if reference["key"] in secret or not reference.get("optional"):
                     variables[entry["name"]] = secret[reference["key"]]
             else:
                 variables[entry["name"]] = self._expand(entry["value"])

@@ -73,6 +73,10 @@ class Release:
         command = [str(self._kubelet.plane.programs / "kubectl"), f"--namespace={self.namespace}", *arguments]
         return run(command, stdin, env=self._environment)
 
+    def run_script(self, script: str) -> None:
+        path = f"{programs.helm().parent}:{self._kubelet.plane.programs}:/usr/bin"
+        run(["bash", "-c", script], env={**self._environment, "PATH": path}, cwd=self.folder)
+
     def get(self, *what: str) -> Any:
         return json.loads(self.kubectl("get", *what, "--output=json"))
 
@@ -84,6 +88,9 @@ class Release:
         """The present pod with the name milena-NUMBER."""
         name = f"milena-{number}"
         return until(name, lambda: [pod for pod in self._present() if pod.name == name])[-1]
+
+    def pod_of_job(self, name: str) -> Pod:
+        return [pod for pod in self._present() if pod.name.startswith(f"milena-{name}-")][-1]
 
     def pods(self, count: int = 3) -> list[Pod]:
         return [self.pod(number) for number in range(count)]

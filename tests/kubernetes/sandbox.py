@@ -37,12 +37,17 @@ class Network:
         run(["ip", "link", "add", "pods", "address", "02:00:00:00:00:01", "up", "type", "bridge"])
         run(["ip", "address", "add", f"{GATEWAY}/16", "dev", "pods"])
 
-    def attach(self) -> int:
-        """Makes the network of a pod, and returns its number. No address is used twice."""
+    def add_line(self, line: str) -> int:
+        """Adds a line to the names, and returns its number."""
         with self._lock:
             self._last += 1
-            number = self._last
-            self.publish(number, "")
+            self.publish(self._last, line)
+            return self._last
+
+    def attach(self) -> int:
+        """Makes the network of a pod, and returns its number. No address is used twice."""
+        number = self.add_line("")
+        with self._lock:
             run(["ip", "netns", "add", f"pod{number}"])
 
         name = f"pod{number}"

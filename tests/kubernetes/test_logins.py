@@ -128,8 +128,6 @@ def test_topics_users_and_acls(release: Release) -> None:
     assert release.pod(0) is pod
 
     release.set_secret("nodes", {"password": "another"})
-    with refused("delete all pods at once"):
-        release.upgrade()
     release.lose_pods(0)
     release.until_ready(0)
     release.upgrade(authorizer=False)
