@@ -84,6 +84,7 @@ def check_an_unused_volume_is_named(engine: Engine) -> None:
         (["/data", "/var/lib/kafka"], None, []),
         (["/var/lib/kafka"], "/tmp/logs", ["/var/lib/kafka"]),
         (["/data", "/kafka"], "/kafka", []),
+        (["/kafka", "/tmp/kafka-logs"], "/tmp/kafka-logs,/kafka", []),
     ]:
         service = with_volumes(*paths) | {"environment": {"KAFKA_LOG_DIRS": directory}}
         with Project(engine, {"broker": service}) as project:
@@ -108,6 +109,16 @@ def check_variables_of_debezium(engine: Engine) -> None:
             assert re.search(f"(?s)broker 5 at {container.address}:9092.*with 3 partitions", run("kcat", "-L", "-b", BROKER))
             assert (project.volumes / "-kafka-data/5/meta.properties").exists()
             assert container.execute("/kafka/bin/kafka-topics.sh", "--bootstrap-server", BROKER, "--list") == "parcels\n"
+            assert f"the container's address {container.address}" in container.log()
+
+            project.close()
+            service["environment"] = ADVERTISED
+            project.up()
+            assert "/kafka/data/5 has data too" in project.containers["broker"].log()
+
+    with Container(engine, "broker") as container:
+        container.start(with_kraft | {"NODE_ROLE": "brokr"})
+        assert "the roles are" in refusal(container)
 
 
 def check_commands_for_strimzi(engine: Engine) -> None:

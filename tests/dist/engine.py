@@ -188,10 +188,10 @@ class Container:
                 stderr=log,
             )
 
-    def execute(self, *command: str) -> str:
+    def execute(self, *command: str, variables: Mapping[str, str] | None = None) -> str:
         """Runs a further command in the running container."""
         enter = ["nsenter", "--all", "--target", str(self.first_process())]
-        return run(*enter, *self._inside({}, command))
+        return run(*enter, *self._inside(variables or {}, command))
 
     def stop(self) -> None:
         """Sends SIGTERM, after which the container must end without an error."""

@@ -89,7 +89,7 @@ class Project(ExitStack):
     def _wait_for(self, name: str) -> None:
         container = self.containers[name]
         kind, *test = self.services[name].get("healthcheck", {}).get("test", ["CMD", "true"])
-        variables = [f"{key}={value}" for key, value in self._variables(name).items()]
+        command = test if kind == "CMD" else ["sh", "-c", *test]
 
         def is_done() -> bool:
             time.sleep(0.1)
@@ -97,7 +97,7 @@ class Project(ExitStack):
                 assert not (other.process and other.exit_code()), f"{other.name} has failed:\n{other.log()}"
             if container.exit_code() is None and READY in container.log():
                 with suppress(AssertionError):
-                    container.execute("env", *variables, *(test if kind == "CMD" else ["sh", "-c", *test]))
+                    container.execute(*command, variables=self._variables(name))
                     return True
             return container.exit_code() == 0
 

@@ -128,6 +128,9 @@ def test_topics_users_and_acls(release: Release) -> None:
     assert release.pod(0) is pod
 
     release.set_secret("nodes", {"password": "another"})
+    release.kubectl("delete", "secret/milena-password-in-use")
+    with refused("all pods at once"):
+        release.upgrade()
     release.lose_pods(0)
     release.until_ready(0)
     release.upgrade(authorizer=False)

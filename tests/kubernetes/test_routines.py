@@ -27,6 +27,8 @@ def test_uninstall_awaits_no_lost_node(release: Release) -> None:
 
     hook = release.get("pod/milena-1")["spec"]["containers"][0]["lifecycle"]["preStop"]["exec"]["command"]
     until("the hook waits while the release exists", lambda: release.pod(1).sandbox.execute(hook, 10).returncode == CUT_OFF)
+    without_dns = [word.replace("cluster.local", "invalid") for word in hook]
+    until("the hook waits while no name resolves", lambda: release.pod(1).sandbox.execute(without_dns, 10).returncode == CUT_OFF)
 
     release.helm("uninstall")
     until("the nodes end", lambda: not release.get("pods", "-l", "app.kubernetes.io/name=milena")["items"])

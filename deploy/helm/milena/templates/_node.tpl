@@ -74,6 +74,7 @@ containers:
             - delay-stop
             - --seconds={{ int .Values.catchUpSeconds }}
             - --service={{ include "milena.name" . }}.{{ .Release.Namespace }}.svc.{{ trimSuffix "." .Values.clusterDomain }}.
+            - --known-host=kubernetes.default.svc.{{ trimSuffix "." .Values.clusterDomain }}.
     resources: {{ toJson $group.resources }}
     volumeMounts:
       - { name: release-state, mountPath: /etc/milena-state, readOnly: true }

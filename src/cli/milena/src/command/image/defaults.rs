@@ -31,6 +31,15 @@ pub fn check_appended_logins(settings: &Settings) -> Result<(), Refusal> {
     Ok(())
 }
 
+/// A misspelt role must not give a node a vote.
+pub fn check_debeziums_role(settings: &Settings) -> Result<(), Refusal> {
+    match settings.variable("NODE_ROLE") {
+        Some("combined" | "broker" | "controller") => Ok(()),
+        Some(role) if lacks_roles(settings) => Err(Refusal::UnknownRole(role.to_owned())),
+        _ => Ok(()),
+    }
+}
+
 /// In Bitnami's image a mounted file wins, so a forgotten variable must not open its listeners.
 pub fn settle_conflicts(settings: &mut Settings) {
     // A variable cannot tell the separators apart, as in the name of the listener `SASL_SSL`.
@@ -65,10 +74,11 @@ pub fn add(settings: &mut Settings, host: &str, address_of: fn(&str) -> String) 
     // The defaults of Debezium's, Ubuntu's and Bitnami's images are for other containers, and
     // Apache's is for the host.
     let has_any = |names: [&str; 2]| names.iter().any(|name| settings.variable(name).is_some());
+    let mut own_address = None;
     let host = if has_any(["KAFKA_CFG_ZOOKEEPER_CONNECT", "ALLOW_PLAINTEXT_LISTENER"]) {
         host.to_owned()
     } else if has_debeziums_roles || has_any(["ZOOKEEPER_CONNECT", "ZOOKEEPER_HOST"]) {
-        address_of(host)
+        own_address.insert(address_of(host)).clone()
     } else {
         "localhost".to_owned()
     };
@@ -78,6 +88,14 @@ pub fn add(settings: &mut Settings, host: &str, address_of: fn(&str) -> String) 
     } else {
         choose_listeners(settings, &host);
     }
+    if let Some(address) = own_address
+        && settings
+            .get(ADVERTISED)
+            .is_some_and(|listener| listener.contains(&format!("//{address}:")))
+    {
+        settings.warnings.push(Warning::OwnAddress(address));
+    }
+
     replace_authorizer(settings);
 
     // The node looks for other brokers only if a variable names their ZooKeeper.
@@ -131,7 +149,7 @@ fn adopt_debeziums_roles(settings: &mut Settings) -> bool {
     let is_debeziums = ["NODE_ROLE", "NODE_ID", "BROKER_ID"]
         .iter()
         .any(|name| settings.variable(name).is_some());
-    if !is_debeziums || settings.has(ROLES) || !settings.has("controller.quorum.voters") {
+    if !is_debeziums || !lacks_roles(settings) {
         return false;
     }
 
@@ -142,6 +160,10 @@ fn adopt_debeziums_roles(settings: &mut Settings) -> bool {
     settings.set(ROLES, roles);
     settings.set_default("controller.listener.names", "CONTROLLER".to_owned());
     true
+}
+
+fn lacks_roles(settings: &Settings) -> bool {
+    settings.has("controller.quorum.voters") && !settings.has(ROLES)
 }
 
 fn add_listeners_of_roles(settings: &mut Settings, default_host: &str) {

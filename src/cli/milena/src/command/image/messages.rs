@@ -23,6 +23,8 @@ pub enum Refusal {
     TwoFiles(String, String),
     #[error("{0} has settings for SASL or TLS, but no listeners: append them")]
     NoListeners(String),
+    #[error("NODE_ROLE={0}: the roles are combined, broker and controller")]
+    UnknownRole(String),
     #[error("{0} gave no value: remove it, and write its result into the variables")]
     NoResult(&'static str),
     #[error("{script} has failed ({status})")]
@@ -35,6 +37,11 @@ pub enum Refusal {
 
 #[derive(Debug, thiserror::Error)]
 pub enum Warning {
+    #[error(
+        "the node advertises the container's address {0}: if clients on the host cannot reach it, \
+         set KAFKA_ADVERTISED_LISTENERS"
+    )]
+    OwnAddress(String),
     #[error("{0} is not read: set KAFKA_LOG4J_ROOT_LOGLEVEL and KAFKA_LOG4J_LOGGERS")]
     Log4j(String),
     #[error("{0} is not read: to use it, write command: kafka-server-start.sh {0}")]

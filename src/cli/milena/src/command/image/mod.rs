@@ -120,6 +120,7 @@ fn storage(arguments: &[String]) -> Result<Command, Refusal> {
 fn prepare(file: Option<&str>) -> Result<(Settings, String), Refusal> {
     let mut settings = properties::load(file)?;
     defaults::check_appended_logins(&settings)?;
+    defaults::check_debeziums_role(&settings)?;
     defaults::settle_conflicts(&mut settings);
     for (name, target) in COMMANDS {
         run_command(&mut settings, name, target)?;
@@ -132,7 +133,7 @@ fn prepare(file: Option<&str>) -> Result<(Settings, String), Refusal> {
 
     let data = volumes::choose(&mut settings, &Container::inspect());
     settings.warnings.extend(container::check_owner(&data));
-    if data == volumes::SHARED_TOP {
+    if volumes::uses_shared_top(&settings) {
         container::remove_debeziums_entries();
     }
     Ok((settings, data))

@@ -8,6 +8,7 @@
 //! 3. **A volume is used, or the start says that it is not.** Otherwise the records would vanish
 //!    with the container, while the user believes that they are kept.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::container::{DEBEZIUMS_DATA, DEBEZIUMS_TOOLS, Files};
@@ -15,7 +16,7 @@ use super::messages::Warning;
 use super::settings::Settings;
 
 /// wurstmeister's volume, which is also the home of Debezium's image.
-pub const SHARED_TOP: &str = "/kafka";
+const SHARED_TOP: &str = "/kafka";
 
 const OWN: &str = "/var/lib/kafka/data";
 /// Apache's and Confluent's directories. The first releases chose among these, in this order.
@@ -71,7 +72,13 @@ pub fn choose(settings: &mut Settings, files: &impl Files) -> String {
 
     // Debezium's place follows the id, which may just have changed.
     let places = places(settings, files);
-    for place in &places {
+    let mut others = BTreeSet::from_iter(places.clone());
+    if !files.has_data(&data) {
+        // The data of another id may be this node's, after a mistake in its variables.
+        others.insert(DEBEZIUMS_DATA.to_owned());
+        others.extend(files.list(DEBEZIUMS_DATA));
+    }
+    for place in &others {
         if files.has_data(place) && !files.is_same(place, &data) && !named.contains(place) {
             settings.warnings.push(Warning::OtherData {
                 data: data.clone(),
@@ -83,6 +90,13 @@ pub fn choose(settings: &mut Settings, files: &impl Files) -> String {
         .warnings
         .extend(unused_volumes(&data, &places, files));
     data
+}
+
+/// Whether `/kafka` itself is one of the node's directories.
+pub fn uses_shared_top(settings: &Settings) -> bool {
+    let lists = [LOG_DIRS, "log.dir", "metadata.log.dir"].map(|key| settings.get(key));
+    let mut directories = lists.into_iter().flatten().flat_map(|list| list.split(','));
+    directories.any(|path| Path::new(path.trim()) == Path::new(SHARED_TOP))
 }
 
 /// Where Kafka's images keep their data.

@@ -52,7 +52,7 @@ pub enum Refusal {
     UnusablePassword,
     #[error(
         "the running nodes do not have the password of logins.secretName: restore it, or delete \
-         all pods at once ({0})"
+         the Secret …-password-in-use and then all pods at once ({0})"
     )]
     OtherPassword(Unreachable),
     #[error("user {0}: its Secret is missing, or has no password under that key")]

@@ -30,6 +30,9 @@ pub struct Delay {
     /// The host name of the release's Service
     #[arg(long)]
     service: String,
+    /// A host name that exists as long as DNS works
+    #[arg(long)]
+    known_host: String,
 }
 
 pub async fn run(runtime: &Runtime, delay: Delay) -> Result<(), Error> {
@@ -45,11 +48,11 @@ pub async fn run(runtime: &Runtime, delay: Delay) -> Result<(), Error> {
         && runtime.clock.now() < deadline
         && waiting_helps(&node).await
     {
-        let lookup = runtime.network.resolve(&delay.service);
-        failed_lookups = match runtime.timeout(LOOKUP_TIMEOUT, lookup).await {
-            Ok(Err(_)) => failed_lookups + 1,
-            _ => 0,
-        };
+        if is_service_missing(runtime, &delay).await {
+            failed_lookups += 1;
+        } else {
+            failed_lookups = 0;
+        }
         runtime.sleep(POLL_INTERVAL).await;
     }
     Ok(())
@@ -58,4 +61,16 @@ pub async fn run(runtime: &Runtime, delay: Delay) -> Result<(), Error> {
 async fn waiting_helps(node: &HttpClient) -> bool {
     let answer = node.send(Method::GET, "/safe-to-stop", None).await;
     answer.is_ok_and(|answer| answer.headers().contains_key(RETRY_AFTER))
+}
+
+/// The drain of a machine may also take the name server away, just when the wait matters most.
+async fn is_service_missing(runtime: &Runtime, delay: &Delay) -> bool {
+    let network = &runtime.network;
+    let service = runtime
+        .timeout(LOOKUP_TIMEOUT, network.resolve(&delay.service))
+        .await;
+    let known = runtime
+        .timeout(LOOKUP_TIMEOUT, network.resolve(&delay.known_host))
+        .await;
+    matches!((service, known), (Ok(Err(_)), Ok(Ok(_))))
 }
