@@ -363,8 +363,12 @@ fn list(cluster: &Cluster, json: bool) {
         return;
     }
 
+    // By convention, the topics of brokers and companions begin with an underscore. They come last.
+    let mut topics = Vec::from_iter(&cluster.topics);
+    topics.sort_by_key(|(name, _)| name.as_str().starts_with('_'));
+
     let mut rows = Vec::new();
-    for (name, topic) in &cluster.topics {
+    for (name, topic) in topics {
         rows.push(vec![
             name.to_string(),
             topic.partitions.len().to_string(),
