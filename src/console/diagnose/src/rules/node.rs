@@ -223,7 +223,8 @@ fn refused_clients(node: &str, facts: &NodeFacts, now: Timestamp) -> Vec<Finding
             quoted(client_id)
         );
         findings.push(if reason == "too_old" {
-            let advice = "upgrade the client's Kafka library to one that supports Kafka 4";
+            let advice = "upgrade the client's Kafka library to one that supports Kafka 4, or \
+                          remove the setting that pins an old version, such as api_version";
             Finding::warning("client-too-old", what, advice)
         } else {
             let advice = "upgrade Milena, or set the client to an older version of Kafka";
