@@ -91,7 +91,6 @@ def until_committed(worker: Worker, connector: str, offset: int) -> None:
         ("orders", "created IN (TIMESTAMP '2027-01-02T05:32:49.179257+01:00')"),
         ("orders", "source->db = 'shop' AND after->source = 'shop'"),
         ("orders", "payload->after->day = 20820 AND schema->type = 'struct'"),
-        ("orders", "day = 20820 AND created / 1000 = 1798864369179"),
     ],
 )
 def test_a_query_and_a_filter_find_the_row(user: User, topic: str, condition: str) -> None:
@@ -145,6 +144,11 @@ def test_a_table_has_the_present_rows(user: User) -> None:
 
 def test_a_comparison_that_cannot_be_made_is_never_silent(user: User) -> None:
     assert "Cannot compare" in user.run("sql", "SELECT id FROM orders WHERE after->source > 100", code=1).stderr
+    assert "in quotes" in user.run("sql", "SELECT id FROM orders WHERE day > 2027-01-02", code=1).stderr
+    assert "in quotes" in user.run("consume", "orders", *EVERYTHING, "--where", "day > 20270101").stderr
+
+    user.produce("jobs", {"value": {"op": "c", "source": {}, "after": {"op": "add"}}})
+    assert "after->op" in user.run("sql", "SELECT ROWOFFSET FROM jobs WHERE op = 'add'").stderr
 
     user.produce("mixed", {"value": {"n": 200}}, {"value": {"n": "many"}})
     for condition, offsets in [("n > 100", ["0"]), ("n <> 100", ["0", "1"])]:

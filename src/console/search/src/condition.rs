@@ -2,7 +2,8 @@
 //!
 //! As in a query, the fields of a record with a schema have the types of that schema. A query
 //! refuses a condition that does not fit them. A filter may meet any schema at any time, so it then
-//! reads the fields as if they were plain JSON.
+//! reads the fields as if they were plain JSON. For the row inside a record of Connect that would
+//! compare stored numbers, so there the condition fails.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,7 @@ use milena_sql_core::{
     BoundExpr, Column, Context, Env, Scope, SqlError, SqlType, Value, parse_expression,
 };
 use milena_sql_formats::filtering::plain_value;
-use milena_sql_formats::{Content, Typing, unpacks_decimals};
+use milena_sql_formats::{Content, Layer, Typing, unpacks_decimals};
 use milena_types::{PartitionIndex, Timestamp};
 
 use crate::data::{Data, Decoded, Shown};
@@ -31,7 +32,7 @@ pub struct Condition {
     parsed: ParsedCondition,
     untyped: Binding,
     /// By the id or the text of a schema, and the name of a Protobuf message.
-    typed: BTreeMap<(Option<String>, Option<String>), Option<Binding>>,
+    typed: BTreeMap<(Option<String>, Option<String>), Typed>,
     /// For each field, whether a record has had it.
     was_seen: Vec<bool>,
     tested: u64,
@@ -54,6 +55,9 @@ struct Binding {
     expression: BoundExpr,
     types: Vec<SqlType>,
 }
+
+/// The condition for one schema, or why it fails. `None` if the fields are read without types.
+type Typed = Result<Option<Binding>, String>;
 
 /// Where the value of a pseudo column comes from.
 #[derive(PartialEq)]
@@ -105,12 +109,18 @@ impl Condition {
         self.tested += 1;
         let env = Env::new(now.get(), self.tested);
 
-        let (expression, row) = self.row(partition, decoded);
-        let bytes: usize = row.iter().map(Value::size).sum();
-        let work_max = WORK_PER_RECORD + WORK_PER_BYTE * bytes;
-        let outcome = expression.test_within(&row, &env, work_max);
+        let outcome = self.row(partition, decoded).and_then(|(expression, row)| {
+            let bytes: usize = row.iter().map(Value::size).sum();
+            let work_max = WORK_PER_RECORD + WORK_PER_BYTE * bytes;
+            expression
+                .test_within(&row, &env, work_max)
+                .map_err(|error| error.to_string())
+        });
         let holds = matches!(outcome, Ok(true));
-        let Some(error) = outcome.err().or_else(|| env.take_warning()) else {
+        let Some(error) = outcome
+            .err()
+            .or_else(|| Some(env.take_warning()?.to_string()))
+        else {
             return holds;
         };
 
@@ -143,7 +153,11 @@ impl Condition {
     }
 
     /// The row of a record, and the expression for its types.
-    fn row(&mut self, partition: PartitionIndex, decoded: &Decoded) -> (&BoundExpr, Vec<Value>) {
+    fn row(
+        &mut self,
+        partition: PartitionIndex,
+        decoded: &Decoded,
+    ) -> Result<(&BoundExpr, Vec<Value>), String> {
         let names = &self.parsed.fields;
         let mut expression = &self.untyped.expression;
         let mut fields = vec![None; names.len()];
@@ -170,7 +184,13 @@ impl Condition {
                     self.typed.clear();
                 }
                 let bind = || self.parsed.bind_to_schema(value, &content);
-                typed = self.typed.entry(key).or_insert_with(bind).as_ref();
+                typed = match &*self.typed.entry(key).or_insert_with(bind) {
+                    Ok(binding) => binding.as_ref(),
+                    Err(why) => {
+                        self.was_seen.fill(true);
+                        return Err(why.clone());
+                    }
+                };
             }
 
             for binding in typed.into_iter().chain([&self.untyped]) {
@@ -199,7 +219,7 @@ impl Condition {
                 Source::Offset => decoded.record.offset.get().into(),
             });
         }
-        (expression, row)
+        Ok((expression, row))
     }
 }
 
@@ -226,17 +246,28 @@ impl ParsedCondition {
         }
     }
 
-    /// As in a query, a condition that takes times for numbers gets the stored numbers. The times
-    /// of Avro are times even without types, and compare with milliseconds.
-    fn bind_to_schema(&self, value: &Data, content: &Content) -> Option<Binding> {
-        let bind = |typing| self.bind(content.field_types(&self.fields, typing)?).ok();
+    fn bind_to_schema(&self, value: &Data, content: &Content) -> Typed {
+        let bind = |fields: Vec<(Layer, SqlType)>| {
+            self.bind(fields.into_iter().map(|(_, ty)| ty).collect())
+        };
+        let Some(fields) = content.field_types(&self.fields, Typing::AllTimes) else {
+            return Ok(None);
+        };
+        let is_nested = fields.iter().any(|(layer, _)| *layer != Layer::Outer);
         let is_avro = value
             .encoded
             .as_ref()
             .is_some_and(|encoded| encoded.schema.avro().is_some());
-        match bind(Typing::AllTimes) {
-            None if !is_avro => bind(Typing::Stored),
-            binding => binding,
+
+        match bind(fields) {
+            Ok(binding) => Ok(Some(binding)),
+            Err(error) if is_nested => Err(error.to_string()),
+            // The times of Avro are times even without types, and compare with milliseconds.
+            Err(_) if is_avro => Ok(None),
+            Err(_) => {
+                let stored = content.field_types(&self.fields, Typing::Stored);
+                Ok(stored.and_then(|fields| bind(fields).ok()))
+            }
         }
     }
 

@@ -45,8 +45,8 @@ impl Content<'_> {
         Some(values)
     }
 
-    /// The types of the fields `names` in records of its schema; `None` if that gives no columns.
-    pub fn field_types(&self, names: &[Name], typing: Typing) -> Option<Vec<SqlType>> {
+    /// The layers and types of the fields `names` in its schema; `None` if that gives no columns.
+    pub fn field_types(&self, names: &[Name], typing: Typing) -> Option<Vec<(Layer, SqlType)>> {
         let columns = self.typed_columns(typing)?;
         let mut types = Vec::new();
         for name in names {
@@ -55,7 +55,9 @@ impl Content<'_> {
                     || (!name.quoted && field.eq_ignore_ascii_case(&name.written))
             });
             let best = meant.min_by_key(|(layer, field, _)| (*layer, *field != name.written));
-            types.push(best.map_or(SqlType::Any, |(.., ty)| ty.clone()));
+            types.push(best.map_or((Layer::Outer, SqlType::Any), |(layer, _, ty)| {
+                (*layer, ty.clone())
+            }));
         }
         Some(types)
     }

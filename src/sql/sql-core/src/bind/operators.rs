@@ -304,7 +304,10 @@ impl Binder<'_> {
         };
 
         let Some(sides) = sides else {
-            let message = format!("Cannot compare {left_type:#} {op} {right_type:#}.");
+            let mut message = format!("Cannot compare {left_type:#} {op} {right_type:#}.");
+            if matches!(left_type, SqlType::Date | SqlType::Timestamp) && right_type.is_number() {
+                message += " Write a date in quotes, as in '2027-01-02'.";
+            }
             return Err(SqlError::new(at, message));
         };
         Ok(Node::Compare(op, sides.map(|side| side.node).into()))

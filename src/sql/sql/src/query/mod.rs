@@ -231,6 +231,11 @@ impl Run<'_> {
             is_key: selected.key.is_some(),
         });
         self.send(Event::Columns(columns.collect())).await;
+
+        if plan.inputs[0].source.has_two_ops {
+            let warning = "op is the kind of the change. The table's own column is after->op.";
+            self.send(Event::Warning(warning.to_owned())).await;
+        }
     }
 
     async fn send_rows(&self, plan: &Plan, rows: Vec<Row>, are_deleted: bool) {

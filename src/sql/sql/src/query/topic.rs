@@ -165,7 +165,7 @@ pub async fn plan(
     };
 
     // In ksqlDB the times of Debezium are numbers. Programs expect those in the outermost fields,
-    // and users write `created / 1000`. The first typing for which the query is valid counts.
+    // and users write `created / 1000`. They become times there only if the query needs that.
     let logical = sampled_fields(services, sample, Typing::Logical).await?;
     if logical.format.in_registry().is_some() {
         let Sampled { fields, .. } = sampled_fields(services, sample, Typing::Stored).await?;
@@ -176,12 +176,7 @@ pub async fn plan(
             return Ok(planned);
         }
     }
-
-    let error = match plan_with(logical) {
-        Ok(planned) => return Ok(planned),
-        Err(error) => error,
-    };
-    plan_with(sampled_fields(services, sample, Typing::Stored).await?).or(Err(error))
+    plan_with(logical)
 }
 
 /// Whether `query` decodes decimals itself, or only copies a `payload`, which must then still fit
@@ -252,7 +247,7 @@ fn selecting_rows(query: &Query, sampled: &Sampled) -> Option<Query> {
         };
         select.push(SelectItem::Expr {
             expr: Expr { kind, at: query.at },
-            alias: None,
+            alias: (name == "op").then(|| Name::exact("after->op")),
         });
     }
     for (name, _) in outer {
@@ -284,6 +279,9 @@ fn define(
     fields.retain(|(name, _)| !is_pseudo(name));
 
     let names = names_in(query);
+    let is_op = |name: &str| name.eq_ignore_ascii_case("op");
+    let has_two_ops =
+        names.iter().any(|name| is_op(&name.text)) && row.iter().any(|(name, _)| is_op(name));
     let has_key = sample.iter().any(|record| record.key.is_some())
         || names.iter().any(|name| name.text == "ROWKEY");
     let first_field_slot = slot::OF_EVERY_ROW + usize::from(has_key);
@@ -374,6 +372,7 @@ fn define(
         is_topic: true,
         whole_value,
         has_layers,
+        has_two_ops,
         keeps_decimals: keeps_decimals(query, !payload.is_empty()),
         statement: String::new(),
     };
