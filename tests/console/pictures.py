@@ -13,7 +13,7 @@ from playwright.sync_api import ViewportSize
 from shop import Shop
 
 MANUAL = Path(__file__).parents[2] / "docs" / "pictures"
-SAMPLES = 24
+SAMPLES = 40
 STATEMENT = "SELECT city, COUNT(*) AS orders, ROUND(SUM(amount)) AS revenue\nFROM orders\nGROUP BY city ORDER BY revenue DESC;"
 
 
