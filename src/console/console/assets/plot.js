@@ -122,7 +122,10 @@ export class Plot {
     for (let at = 0; at <= gaps; at += 1) {
       const x = first + ((last - first) * at) / gaps;
       const anchor = { 0: "start", [gaps]: "end" }[at] ?? "middle";
-      labels.push(svg("text", { x: toX(x), y, "text-anchor": anchor }, this.#formatX(x)));
+      const text = this.#formatX(x);
+      if (text !== labels.at(-1)?.textContent) {
+        labels.push(svg("text", { x: toX(x), y, "text-anchor": anchor }, text));
+      }
     }
     return labels;
   }

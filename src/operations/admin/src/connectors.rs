@@ -141,7 +141,7 @@ impl Worker {
         let slot = text("slot.name").unwrap_or("debezium").replace('\'', "''");
         let publication = text("publication.name").unwrap_or("dbz_publication");
         Some(format!(
-            "Without the connector, Postgres keeps all new WAL until you run \
+            "Once the connector is deleted, its slot keeps all new WAL until you run \
              `SELECT pg_drop_replication_slot('{slot}')`. The publication {publication} stays too."
         ))
     }

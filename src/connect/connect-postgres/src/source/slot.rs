@@ -186,7 +186,8 @@ pub async fn publish(connection: &mut Connection, settings: &Settings) -> Result
 
 fn publication_options(settings: &Settings, version: u32) -> String {
     let mut options = Vec::new();
-    if settings.slot.publishes_via_root {
+    // Older servers lack the option. `partitions::check` fails if a captured table needs it.
+    if settings.slot.publishes_via_root && version >= 13 {
         options.push("publish_via_partition_root");
     }
 

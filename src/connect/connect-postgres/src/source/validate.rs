@@ -112,8 +112,12 @@ async fn keyless_tables(
     settings: &Settings,
     captured: &[Relation],
 ) -> Result<Vec<Relation>> {
-    // Postgres publishes no table with an oid below 16384, which are its own.
-    let sql = "SELECT c.oid, nspname, relname FROM pg_class c \
+    // Postgres publishes no table with an oid below 16384, which are its own. A partition is
+    // published with any of its ancestors.
+    let sql = "SELECT c.oid, nspname, relname, (WITH RECURSIVE line(id) AS (SELECT c.oid UNION \
+                 SELECT inhparent FROM line JOIN pg_inherits ON inhrelid = id AND c.relispartition) \
+                 SELECT string_agg(id::text, ' ') FROM line) \
+               FROM pg_class c \
                JOIN pg_namespace n ON n.oid = relnamespace \
                WHERE relkind IN ('r', 'p') AND relpersistence = 'p' AND c.oid >= 16384 \
                AND relreplident <> 'f' AND NOT EXISTS (SELECT FROM pg_index \
@@ -128,11 +132,13 @@ async fn keyless_tables(
     let captured = BTreeSet::from_iter(captured.iter().map(|table| table.oid));
 
     let mut keyless = Vec::new();
-    for [oid, schema, name] in rows {
+    for [oid, schema, name, lineage] in rows {
         let oid: u32 = oid.parse().unwrap_or_default();
         let is_added = match settings.slot.publication_mode.as_str() {
             "all_tables" => is_publication_new,
-            "filtered" => captured.contains(&oid),
+            "filtered" => lineage
+                .split(' ')
+                .any(|id| id.parse::<u32>().is_ok_and(|id| captured.contains(&id))),
             _ => false,
         };
 

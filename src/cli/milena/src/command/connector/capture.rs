@@ -48,8 +48,8 @@ pub(super) async fn run(runtime: &Runtime, api: &Api, database: &Database) -> Re
     if show::items(&stored["offsets"]).next().is_some() {
         return Err(format!(
             "{name} was created but not started, because an earlier connector of this name has left \
-             offsets. `milena connector resume {name}` goes on from there; to copy the tables again, \
-             first run `milena connector offsets {name} --reset`"
+             offsets. To copy the tables again, run `milena connector offsets {name} --reset`, and \
+             then `milena connector resume {name}`"
         ));
     }
     worker.order(name, Order::Resume).await.map_err(explain)?;

@@ -89,7 +89,6 @@ impl Database {
             "value.converter",
             "org.apache.kafka.connect.json.JsonConverter",
         );
-        set("value.converter.replace.null.with.default", "false");
         set("producer.override.compression.type", "zstd");
 
         match login.vendor {
@@ -104,6 +103,9 @@ impl Database {
                 set("slot.name", &format!("milena_{name}"));
                 set("publication.name", &format!("milena_{name}"));
                 set("publication.autocreate.mode", "filtered");
+                if !self.tables.is_empty() {
+                    set("publish.via.partition.root", "true");
+                }
 
                 for name in POSTGRES_TLS {
                     let value = LocalSources.variable(&format!("PG{}", name.to_uppercase()));
@@ -151,6 +153,8 @@ impl Database {
             }
             set(&setting.key, &setting.value);
         }
+
+        keep_nulls(&mut config);
         Ok(config)
     }
 
@@ -210,6 +214,26 @@ impl Login<'_> {
             database: decode(database)?,
             parameters: uri.query.unwrap_or_default(),
         })
+    }
+}
+
+/// Without these keys, the value converter writes a column's default in place of NULL.
+fn keep_nulls(config: &mut BTreeMap<String, String>) {
+    const IGNORE_DEFAULT: (&str, &str) = ("ignore.default.for.nullables", "true");
+
+    let class = config
+        .get("value.converter")
+        .and_then(|class| class.rsplit('.').next());
+    let keys: &[(&str, &str)] = match class.map(|class| class.trim_end_matches("Converter")) {
+        Some("Json") => &[("replace.null.with.default", "false")],
+        Some("Avro" | "JsonSchema") => &[IGNORE_DEFAULT],
+        Some("Protobuf") => &[IGNORE_DEFAULT, ("optional.for.nullables", "true")],
+        _ => &[],
+    };
+    for &(key, value) in keys {
+        config
+            .entry(format!("value.converter.{key}"))
+            .or_insert_with(|| value.to_owned());
     }
 }
 
