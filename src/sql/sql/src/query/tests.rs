@@ -120,8 +120,15 @@ impl Scan {
 
         let services = &*self.sandbox.surroundings.services;
         let name = TopicName::new("plain").unwrap();
-        let defined = topic::define(services, name, &self.partitions[0], &query);
-        let (source, _) = run_now(defined).unwrap();
+        let planned = topic::plan(
+            services,
+            name,
+            &self.partitions[0],
+            &query,
+            Purpose::Scan,
+            topic::Star::Fields,
+        );
+        let (plan, _) = run_now(planned).unwrap();
         let all_fields = Vec::from_iter(source.first_slot()..source.width());
         let plan = Plan::new(&query, vec![Arc::new(source)], Purpose::Scan);
         (plan.unwrap(), all_fields)
