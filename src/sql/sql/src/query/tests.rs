@@ -129,9 +129,9 @@ impl Scan {
             topic::Star::Fields,
         );
         let (plan, _) = run_now(planned).unwrap();
+        let source = &plan.inputs[0].source;
         let all_fields = Vec::from_iter(source.first_slot()..source.width());
-        let plan = Plan::new(&query, vec![Arc::new(source)], Purpose::Scan);
-        (plan.unwrap(), all_fields)
+        (plan, all_fields)
     }
 
     /// Without `cores`, it feeds record by record.
