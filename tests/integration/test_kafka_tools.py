@@ -71,7 +71,7 @@ def printed(cluster: Cluster, line: str, stdin: str = "") -> str:
 def test_a_runbook(lab: Lab) -> None:
     cluster = Cluster(lab, settings={"log.dirs": f"{lab.folder}/a,{lab.folder}/b"})
     cluster.milena("topic", "create", "orders", "--partitions", "1")
-    sending = "kafka-producer-perf-test --topic orders --num-records 100 --payload-monotonic --throughput -1"
+    sending = "kafka-producer-perf-test --topic orders --num-record 100 --payload-monotonic --throughput -1"
     assert printed(cluster, sending).splitlines()[-1].startswith("100 records sent")
     assert printed(cluster, "kafka-consumer-perf-test --topic orders --messages 100 --hide-header --timeout 300000").split(", ")[4] == "100"
 

@@ -47,6 +47,9 @@ pub fn parse(tools: Command, name: &str, arguments: &[OsString]) -> Result<ArgMa
         return Err(ExitCode::FAILURE);
     }
 
+    // The strict parser takes a unique start of a flag for the flag. The rate test uses it too.
+    let takes_prefixes = !is_lenient || name == "kafka-producer-perf-test";
+    let tools = tools.infer_long_args(takes_prefixes);
     let tools = if is_lenient {
         tools.mut_subcommand(name, lenient)
     } else {
