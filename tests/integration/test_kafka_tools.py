@@ -108,7 +108,7 @@ def test_a_runbook(lab: Lab) -> None:
     assert damaged.code == 1 and damaged.output.endswith("payload: 99\n")
 
     index = segment.with_suffix(".index")
-    for content, last_line in [(bytes(80), "is empty."), (bytes(19) + b"\x07" + bytes(60), "offset: 7 position: 0")]:
+    for content, last_line in [(b"", "is empty."), (bytes(19) + b"\x07" + bytes(60), "offset: 7 position: 0")]:
         index.write_bytes(content)
         assert run_tool(["kafka-dump-log", "--files", str(index)]).output.endswith(f"{last_line}\n")
 

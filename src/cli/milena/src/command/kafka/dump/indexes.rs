@@ -165,12 +165,12 @@ fn read_entries<T: Entry>(path: &str, options: &IndexOptions) -> Outcome<Vec<T>>
         return Err("it ends within an entry".into());
     }
 
-    // Kafka fills the index of an active segment with zeros.
+    // Kafka fills the index of an active segment with zeros. A first entry of zeros can be real.
     let entries = bytes.chunks_exact(T::LEN);
     let count = entries
         .clone()
         .rposition(|entry| !is_zero(entry))
-        .map_or(0, |last| last + 1);
+        .map_or(1, |last| last + 1);
     Ok(entries.take(count).map(T::decode).collect())
 }
 
