@@ -75,8 +75,25 @@ def test_the_page_from_a_database_to_a_query_runs_as_written(lab: Lab, postgres:
     until("the slot is free", lambda: postgres.sql("SELECT active FROM pg_replication_slots") == "f")
     postgres.sql(clean_up, database="shop")
 
-    # The offsets outlive the connector, and would keep a second capture from copying anything.
-    assert "offsets shop --reset" in connector(cluster, "capture", url_of(postgres, "shop"), code=1)
+    assert "2 rows of 1 table" in shell(capture)
+
+    # Without the reset, the offsets would keep the next capture from copying anything.
+    connector(cluster, "delete", "shop")
+    assert "offsets shop --reset" in connector(cluster, "capture", url_of(postgres, "shop"), "--force", code=1)
+
+
+def test_a_partitioned_table_keeps_its_nulls_in_avro(lab: Lab, postgres: Postgres) -> None:
+    cluster = Cluster(lab, services=("connect", "registry"))
+    postgres.sql("""CREATE TABLE events (id int, size int DEFAULT 7) PARTITION BY RANGE (id);
+        CREATE TABLE rest PARTITION OF events DEFAULT; INSERT INTO events VALUES (1, NULL)""")
+    capture = ["capture", url_of(postgres), "--table=events", "--set=value.converter=AvroConverter"]
+    assert "public.events, public.rest" in connector(cluster, *capture, code=1)
+
+    postgres.sql("ALTER TABLE events ADD PRIMARY KEY (id)")
+    assert "no effect" not in connector(cluster, *capture)
+    postgres.sql("INSERT INTO events VALUES (2, NULL)")
+    consume = ["consume", "postgres.public.events", "--from=beginning", "--exit", "--decode", "--registry", cluster.url("registry")]
+    until("both rows have their null", lambda: cluster.milena(*consume).count('"size":null') == 2)
 
 
 def test_the_checks_say_what_to_type(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
