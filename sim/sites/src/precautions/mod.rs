@@ -178,12 +178,7 @@ impl Precautions {
         let machine = east.cluster.client(0);
         machine.jump_wall(-machine.jumped_ms());
 
-        let job = job(&context.plan);
-        east.eventually("saving", async || lab.try_save(east, &job).await)
-            .await;
-        backup::checks::is_sound(lab).await;
-
-        // A restore refuses a backup without topics.
+        // A backup refuses to exclude every topic, and a restore refuses a backup without topics.
         let plan = &context.plan;
         let has_topics = east.cluster.metadata().with_image(|image| {
             image
@@ -193,6 +188,11 @@ impl Precautions {
         if !has_topics {
             return;
         }
+
+        let job = job(plan);
+        east.eventually("saving", async || lab.try_save(east, &job).await)
+            .await;
+        backup::checks::is_sound(lab).await;
 
         // The saved settings of groups must be within the bounds that the new brokers have.
         let properties = plan.properties(0, 0);
