@@ -160,6 +160,12 @@ impl Oracle for LeaderEpochs {
             } if self.late_checkpoints.contains(&tp.topic) => {
                 check_incomplete(entries, batches).map_err(|problem| format!("{tp}: {problem}"))
             }
+            // After such damage a broker may say that it does not know an epoch.
+            Observation::EpochTold { tp, epoch, .. }
+                if *epoch == LeaderEpoch::UNKNOWN && self.late_checkpoints.contains(&tp.topic) =>
+            {
+                Ok(())
+            }
             Observation::EpochTold { tp, offset, epoch } => {
                 self.reported
                     .entry(*tp)

@@ -345,11 +345,16 @@ fn tiered_end(
 }
 
 fn at(readable: &Readable, offset: Offset) -> Found {
-    let epoch = readable.view.epoch_at(offset);
+    let leader_epoch = match readable.view.epoch_at(offset) {
+        Some(epoch) => epoch,
+        // After the loss of their checkpoint, the epochs of remote records take time to recover.
+        None if offset < readable.view.local_start() => LeaderEpoch::UNKNOWN,
+        None => readable.leader_epoch,
+    };
     Found {
         timestamp: Timestamp::NONE,
         offset,
-        leader_epoch: epoch.unwrap_or(readable.leader_epoch),
+        leader_epoch,
     }
 }
 
