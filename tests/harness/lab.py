@@ -97,6 +97,12 @@ class Process:
             os.killpg(self.process.pid, how)
             self.process.wait(PATIENCE_SECONDS)
 
+    def freeze(self) -> None:
+        """Returns when all threads have stopped. SIGCONT lets them go on."""
+        self.process.send_signal(signal.SIGSTOP)
+        _, status = os.waitpid(self.process.pid, os.WUNTRACED)
+        assert os.WIFSTOPPED(status), f"{self.name} has ended"
+
     def output(self) -> str:
         """What the program has printed since its last start."""
         return self.log.read_bytes()[self._output_start :].decode(errors="replace")

@@ -20,8 +20,10 @@ def test_a_lag_monitor_gets_replicated_offsets_while_a_commit_waits_for_a_lost_r
             until("one group commits", lambda: not errors(link.exchange(commit("quiet", 7))))
             until("the other group commits", lambda: not errors(link.exchange(commit("busy", 7))))
             follower = coordinator % 3 + 1
-            cluster.processes[follower].kill()
+            # A killed follower could leave the ISR before the commit is appended.
+            cluster.processes[follower].freeze()
             assert errors(link.exchange(commit("busy", 8)))
+            cluster.processes[follower].kill()
 
             assert [offsets(link, "quiet"), offsets(link, "busy")] == [[7], [7]]
             listed = link.exchange(request("ListGroups"))["Groups"]

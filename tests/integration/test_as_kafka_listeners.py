@@ -131,7 +131,7 @@ def shown_certificate(node: Servers, listener: str) -> str:
 def test_an_expired_certificate_leaves_the_other_listeners_alone(node: Servers, keys: Path) -> None:
     assert shown_certificate(node, "EXPIRED") == (keys / "expired.crt").read_text()
     assert ask(node, METADATA)["ClusterId"]
-    assert node.kafkas or "CN=node expired on" in node.log()
+    until("the log says so", lambda: node.kafkas or "CN=node expired on" in node.log())
 
 
 def test_a_half_renewed_store_leaves_the_other_listeners_alone(server: str, keys: Path) -> None:

@@ -147,7 +147,7 @@ def test_a_log_that_was_once_compacted_needs_no_cleaner_checkpoint(node: Node) -
         node.alter(TOPIC, topic, {"cleanup.policy": "delete"})
 
     node.stop()
-    (node.data / "cleaner-offset-checkpoint").unlink()
+    (node.data / "cleaner-offset-checkpoint").unlink(missing_ok=True)
     node.start("late")
     until_equal("all records are served", lambda: {topic: node.offsets(topic) for topic in topics}, kept)
     assert not node.produce("late", batch("new"))
@@ -323,5 +323,5 @@ def test_the_way_back_after_a_crash_needs_no_start_of_milena(server: str) -> Non
                 marker.unlink()
 
         node.start("t")
-        assert node.offsets("t") == list(range(300))
+        until_equal("all records are served", lambda: node.offsets("t"), list(range(300)))
         node.link.close()

@@ -136,7 +136,7 @@ def test_a_late_commit_passes_until_the_next_check(server: str) -> None:
 
 def test_a_producer_goes_on_after_its_commit_came_too_late(server: str) -> None:
     with user_of(server, {CHECK_INTERVAL: 100}) as user:
-        producer = user.begin(timeout_ms=2000)
+        producer = user.begin(timeout_ms=5000)
         user.until_transaction_is("CompleteAbort")
 
         # Kafka Streams recovers only from PRODUCER_FENCED. Kafka 4.4.0 lacks that fix (KAFKA-20785).

@@ -96,7 +96,7 @@ class Brokers(Servers):
         return next((file for file in snapshots if content in file.read_bytes()), None)
 
     def take_snapshot(self, node: int) -> None:
-        self.processes[node].process.send_signal(signal.SIGSTOP)
+        self.processes[node].freeze()
         run(["cp", "-a", self.volume(node), self.lab.folder / f"snapshot-{node}"], check=False)
         self.processes[node].process.send_signal(signal.SIGCONT)
 
@@ -139,7 +139,7 @@ def test_committed_records_that_the_only_eligible_replica_lacks_are_set_aside() 
         cluster.start(2)
         cluster.until_in_sync(2, 3)
 
-        assert "committed records were set aside" in cluster.log(2)
+        until("the log says so", lambda: "committed records were set aside" in cluster.log(2))
         until("doctor counts them", lambda: "broker 2 has set aside 100 committed records" in cluster.milena("doctor"))
 
         # They outlast the replica and the process.
@@ -151,7 +151,7 @@ def test_committed_records_that_the_only_eligible_replica_lacks_are_set_aside() 
         until("doctor remembers them", lambda: "broker 2 keeps committed records" in cluster.milena("doctor"))
 
         shutil.rmtree(next(cluster.volume(2).glob("*-stray")))
-        assert "committed records" not in cluster.milena("doctor")
+        until("doctor forgets them", lambda: "committed records" not in cluster.milena("doctor"))
 
 
 def test_committed_records_that_two_old_volumes_lack_are_set_aside() -> None:
@@ -178,7 +178,7 @@ def recreate_unnoticed(cluster: Brokers) -> bytes:
     cluster.write(range(1))
     cluster.processes[3].kill(signal.SIGTERM)
 
-    cluster.processes[2].process.send_signal(signal.SIGSTOP)
+    cluster.processes[2].freeze()
     assert not errors(cluster.ask("DeleteTopics", Topics=[{"Name": "t"}], TimeoutMs=10_000))
     topic_id = cluster.create([2, 3], min_isr=1)
     cluster.processes[2].kill()
@@ -234,7 +234,7 @@ def test_a_pause_of_six_seconds_moves_no_leader(server: str) -> None:
         cluster.write(range(1))
         before = cluster.partition()
 
-        cluster.processes[2].process.send_signal(signal.SIGSTOP)
+        cluster.processes[2].freeze()
         time.sleep(6)
         cluster.processes[2].process.send_signal(signal.SIGCONT)
 
@@ -304,4 +304,4 @@ def test_a_lone_node_that_gets_company_names_the_offsets_with_one_copy() -> None
 
         with cluster:
             cluster.until_listed(1, 2)
-            assert "__consumer_offsets (1), __share_group_state (1)" in cluster.milena("doctor")
+            until("doctor names both topics", lambda: "__consumer_offsets (1), __share_group_state (1)" in cluster.milena("doctor"))

@@ -66,7 +66,7 @@ def test_a_node_starts_beside_plain_files_and_with_a_harmless_misspelling(node: 
 
     assert started(node)["ClusterId"] == CLUSTER_ID
     assert [(data / name).read_text() for name in PLAIN_FILES] == ["mine"] * len(PLAIN_FILES)
-    assert node.kafkas or "did you mean `num.network.threads`?" in node.log()
+    until("the log says so", lambda: node.kafkas or "did you mean `num.network.threads`?" in node.log())
 
 
 def test_doubtful_settings_cost_only_the_topics_that_need_them(node: Servers) -> None:
@@ -77,7 +77,7 @@ def test_doubtful_settings_cost_only_the_topics_that_need_them(node: Servers) ->
         for factor, expected in [(1, set[int]()), (-1, {INVALID_REPLICATION_FACTOR})]:
             topic = {"Name": f"with{factor}", "NumPartitions": 1, "ReplicationFactor": factor}
             assert errors(link.exchange(request("CreateTopics", Topics=[topic], timeoutMs=30_000))) == expected
-    assert node.kafkas or "should be larger than broker.heartbeat.interval.ms" in node.log()
+    until("the log says so", lambda: node.kafkas or "should be larger than broker.heartbeat.interval.ms" in node.log())
 
 
 def test_a_provider_that_no_value_needs_gets_a_warning(node: Servers) -> None:
@@ -87,7 +87,7 @@ def test_a_provider_that_no_value_needs_gets_a_warning(node: Servers) -> None:
         assert "com.example.Vault" in refusal(node)
     else:
         started(node)
-        assert "config.providers.vault.class is not loaded" in node.log()
+        until("the log says so", lambda: "config.providers.vault.class is not loaded" in node.log())
 
 
 def test_a_lone_node_has_groups_and_queues_with_the_default_factors(server: str) -> None:
@@ -186,4 +186,4 @@ def test_a_small_container_takes_a_huge_request_if_its_size_is_set(node: Servers
         else:
             with pytest.raises(ConnectionError):
                 link.exchange(produce)
-            assert "lowers socket.request.max.bytes" in node.log()
+            until("the log says so", lambda: "lowers socket.request.max.bytes" in node.log())

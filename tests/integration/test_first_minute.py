@@ -60,6 +60,7 @@ def test_the_page_from_a_database_to_a_query_runs_as_written(lab: Lab, postgres:
     [count, topic] = captured.splitlines()
     # A slow worker may not have listed the topic yet.
     assert re.search(f"{count}\n({topic}|capturing into topics that begin with shop)", shell(capture))
+    until("the rows are committed", lambda: len(cluster.records("shop.public.orders")) >= 3)
     until("the query finds the order", lambda: shell(query).split() == queried.split())
     shell(land)
     shell(create_table)

@@ -86,6 +86,7 @@ def test_a_refused_version_names_its_client(lab: Lab) -> None:
     until_equal("the findings", node.refused_clients, expected)
     for number in range(40):
         assert not node.answers(f"{number}-" + "x" * 30_000, PRODUCE, 2)
+    until("the last client is named", lambda: any('"39-x' in what for _, what in node.refused_clients()))
     findings = until("the findings", node.refused_clients)
     assert len(findings) == 32 + 1, "each listener has its own limit"
     assert any(f'"39-{"x" * 125}"' in what for _, what in findings)

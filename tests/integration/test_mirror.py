@@ -149,7 +149,8 @@ def test_a_grant_for_a_transactional_id_of_the_source_is_a_wider_right(lab: Lab)
     source.milena("acl", "allow", "ann", "--transactional-id", "billing", "-o", "write")
     target.milena("acl", "allow", "bob", "--transactional-id", "local", "-o", "write")
     target.milena("mirror", "create", "old", "--topics", "orders", "--acls", "--from", source.bootstrap)
-    target.milena("mirror", "promote", "old", "--dry-run")
+    dry_run = ["mirror", "promote", "old", "--dry-run"]
+    until("nothing holds up a promotion", lambda: target.start("dry-run", *dry_run).process.wait(PATIENCE_SECONDS) == 0)
 
     target.milena("acl", "allow", "bob", "--transactional-id", "bill", "--prefixed", "-o", "write")
     with pytest.raises(AssertionError, match="--accept-wider-rights"):
