@@ -17,6 +17,7 @@ const PLAIN_LOCKS: &[&str] = &[
     "src/protocol/schema/src/json/mod.rs",
     "src/base/text/src/pattern/automaton.rs",
     "src/base/text/src/pattern/backtracker.rs",
+    "src/sql/sql-formats/src/layout.rs",
     "src/storage/tier/src/index.rs",
     // a result that is written once, before the signal that its readers wait for
     "src/storage/tier/src/cache.rs",
@@ -34,6 +35,7 @@ const PLAIN_LOCKS: &[&str] = &[
     "src/server/broker/src/partition/producer_memory.rs",
     // counts that are only reported
     "src/base/metrics/src/latency.rs",
+    "src/server/node/src/monitor/confluent/quantiles.rs",
     "src/storage/tier/src/reader.rs",
     // the allocator works before there is a runtime, and is never simulated
     "src/cli/milena/src/allocator.rs",

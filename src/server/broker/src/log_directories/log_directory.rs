@@ -156,10 +156,14 @@ impl LogDirectory {
         self.rescues.with_now(|rescues| rescues.push(dir));
     }
 
+    fn noted_rescues(&self) -> Vec<String> {
+        self.rescues.with_now(|rescues| rescues.clone())
+    }
+
     /// The number of those directories that an operator has not removed or emptied yet.
     pub(crate) async fn count_rescues(&self) -> usize {
         let mut count = 0;
-        for dir in self.rescues.with_now(|rescues| rescues.clone()) {
+        for dir in self.noted_rescues() {
             let listed = self.disk.list(&dir).await;
             count += usize::from(listed.is_ok_and(|files| !files.is_empty()));
         }
