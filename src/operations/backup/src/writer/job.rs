@@ -62,6 +62,8 @@ pub(super) enum Turn {
 
 pub(super) const TURNS: [Turn; 3] = [Turn::Offsets, Turn::Records, Turn::Schemas];
 
+const COORDINATOR_TOPICS: [&str; 3] = [CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE];
+
 /// The compiled patterns of a job.
 pub(super) struct Patterns {
     /// The topics that are left out for now, with the reason why they cannot be read.
@@ -98,18 +100,24 @@ impl Job {
 }
 
 impl Patterns {
+    /// For a survey that only identifies the cluster, and so needs no leaders.
     pub fn without_topics() -> Patterns {
         let job = Job {
             topics: String::new(),
             ..Job::default()
         };
-        job.patterns().expect("the default patterns are valid")
+        let stuck = COORDINATOR_TOPICS.map(|topic| (topic.to_owned(), String::new()));
+        Patterns {
+            stuck: stuck.into(),
+            ..job.patterns().expect("the default patterns are valid")
+        }
     }
 
     /// Why some coordinators are out of service, once checkpoints have stopped waiting for them.
     pub fn stuck_coordinators(&self) -> Option<&String> {
-        let topics = [CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE];
-        topics.into_iter().find_map(|topic| self.stuck.get(topic))
+        COORDINATOR_TOPICS
+            .into_iter()
+            .find_map(|topic| self.stuck.get(topic))
     }
 
     /// Whether the user wants the topic saved.
