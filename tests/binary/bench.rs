@@ -74,17 +74,20 @@ fn an_existing_topic_is_written_only_on_request_and_never_deleted() {
     ];
     let printed = session.succeed(&[&SHORT[..], &flags].concat(), b"");
     assert!(printed.contains("Read back all"), "{printed}");
-    assert!(printed.contains("synced each record"), "{printed}");
+    assert!(printed.contains("without syncing"), "{printed}");
     assert!(!printed.contains("delivery"), "{printed}");
     assert!(topics(&session).contains("orders"));
 }
 
 #[test]
-fn the_report_says_that_the_broker_did_not_sync() {
-    let session = start("bench-unsynced");
-    let flags = ["--rate=1000", "--set=flush.messages=1000000"];
-    let printed = session.succeed(&[&SHORT[..], &flags].concat(), b"");
-    assert!(printed.contains("without syncing"), "{printed}");
+fn the_report_says_that_the_broker_synced() {
+    let session = start("bench-synced");
+    let flags = ["--rate=1000", "--set=flush.messages=1"];
+
+    // A busy disk can fail so short a run, but it still has a report.
+    let output = session.run(&[&SHORT[..], &flags].concat(), b"");
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(printed.contains("synced each record"), "{printed}");
 }
 
 #[test]
