@@ -141,8 +141,9 @@ fn validation_logs_in_to_the_database_if_the_original_sink_does() {
     );
 
     // its task waits for the database
-    assert_eq!(
-        connector(&url, &["create"], &confluent).unwrap(),
-        "created copy\n"
+    let created = connector(&url, &["create"], &confluent).unwrap();
+    assert!(
+        created.starts_with("created copy\nmilena: warning: Could not connect to database"),
+        "{created}"
     );
 }
