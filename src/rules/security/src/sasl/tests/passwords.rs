@@ -291,6 +291,7 @@ fn a_second_password_admits_only_its_own_user() {
         ("\0ann\0old", true),
         ("\0ann\0new", true),
         ("\0bo\0new", false),
+        ("\0bo\0", false),
         ("\0removed\0new", false),
     ] {
         let mut login = server.start("PLAIN", [0; 4]).unwrap();
