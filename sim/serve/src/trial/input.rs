@@ -17,6 +17,7 @@ use super::folder::failure;
 
 /// The input is fed in this many parts.
 pub(super) const WAVES: usize = 10;
+const ADVICE_ON_FIELDS: &str = "put your own fields inside `value`";
 const GENERATED_RECORDS: usize = 60;
 const GENERATED_KEYS: usize = 6;
 const RECORDS_MAX: usize = 100_000;
@@ -111,7 +112,11 @@ impl Input {
         let topic = TopicName::new(topic).expect("it was checked");
 
         let is_ambiguous = |line: &str| {
-            !is_envelope(line) && matches!(parse_line(line.as_bytes()), Ok(Line::Record(_)))
+            !is_envelope(line)
+                && matches!(
+                    parse_line(line.as_bytes(), ADVICE_ON_FIELDS),
+                    Ok(Line::Record(_))
+                )
         };
         if let Some((number, _)) = lines.iter().find(|(_, line)| is_ambiguous(line)) {
             self.warnings.push(format!(
@@ -222,12 +227,7 @@ fn record_of(
         return Ok((record, [Json::Null, value.into_owned()].map(Part::new)));
     }
 
-    // The reader's advice on unknown fields names a flag of `milena produce`.
-    let parsed = parse_line(line.as_bytes()).map_err(|why| match why.split_once(", so write ") {
-        Some((problem, _)) => format!("{problem}; put your own fields inside `value`"),
-        None => why,
-    });
-    let Line::Record(fields) = parsed? else {
+    let Line::Record(fields) = parse_line(line.as_bytes(), ADVICE_ON_FIELDS)? else {
         unreachable!("the line has a value");
     };
 
@@ -274,7 +274,7 @@ mod tests {
         assert!(read(r#"{"key": null, "value": {"hex": "414"}}"#).is_err());
         assert_eq!(
             read(r#"{"key": "colour", "value": "red", "user": 7}"#).unwrap_err(),
-            "a record has no field `user`; put your own fields inside `value`"
+            "a record has no field `user`, so put your own fields inside `value`"
         );
     }
 

@@ -14,6 +14,8 @@ pub struct Note {
     /// If set, the message also goes into the history of this subject. Everyone who may describe
     /// the subject can read it there, so it must not name other resources.
     pub event: Option<(Subject, EventKind)>,
+    /// What the history says instead of `line`, where the subject goes without saying.
+    pub event_text: Option<String>,
 }
 
 /// Something that has a history.

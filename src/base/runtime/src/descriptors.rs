@@ -12,28 +12,50 @@ const EMFILE: i32 = 24;
 
 /// Whether `error` means that the process or the system has no file descriptor left.
 pub fn is_out_of_descriptors(error: &Error) -> bool {
-    let is_reworded = error
-        .get_ref()
-        .is_some_and(|inner| inner.is::<OutOfDescriptors>());
-    is_reworded || matches!(error.raw_os_error(), Some(ENFILE | EMFILE))
+    let code = match Reworded::of(error) {
+        Some(reworded) => reworded.code,
+        None => error.raw_os_error(),
+    };
+    matches!(code, Some(ENFILE | EMFILE))
 }
 
 /// `error` with the message `text`. It keeps its kind, and the answer of [`is_out_of_descriptors`].
 pub fn reworded(error: &Error, text: String) -> Error {
-    if is_out_of_descriptors(error) {
-        Error::new(error.kind(), OutOfDescriptors(text))
-    } else {
-        Error::new(error.kind(), text)
+    let reworded = Reworded {
+        text,
+        earlier_text: error.to_string(),
+        code: Reworded::of(error).map_or(error.raw_os_error(), |earlier| earlier.code),
+    };
+    Error::new(error.kind(), reworded)
+}
+
+/// The message that `error` had before it was [`reworded`], for a caller that has its own words for
+/// what was tried.
+pub fn before_rewording(error: &Error) -> String {
+    match Reworded::of(error) {
+        Some(reworded) => reworded.earlier_text.clone(),
+        None => error.to_string(),
     }
 }
 
 #[derive(Debug)]
-struct OutOfDescriptors(String);
+struct Reworded {
+    text: String,
+    earlier_text: String,
+    /// The system's number of the first error.
+    code: Option<i32>,
+}
 
-impl fmt::Display for OutOfDescriptors {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+impl Reworded {
+    fn of(error: &Error) -> Option<&Reworded> {
+        error.get_ref()?.downcast_ref()
     }
 }
 
-impl std::error::Error for OutOfDescriptors {}
+impl fmt::Display for Reworded {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+impl std::error::Error for Reworded {}

@@ -25,7 +25,7 @@ use milena_machine::Now;
 use milena_types::Instant;
 
 pub use clock::Clock;
-pub use descriptors::{is_out_of_descriptors, reworded};
+pub use descriptors::{before_rewording, is_out_of_descriptors, reworded};
 pub use disk::{
     Disk, Entry, EntryKind, File, Freeing, Open, Sendable, Space, Storage, UNCACHED_BLOCK,
 };

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_client::{Client, ClientError, Cluster, ConfigSetting, Configured, SettingSource};
-use milena_config::{Setting, validate_topic_config};
+use milena_config::{Origin, Setting, validate_topic_config};
 use milena_metadata::METADATA_VERSION;
 use milena_types::{NodeId, TopicName};
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
@@ -11,7 +11,7 @@ use milena_wire::messages::api_versions_response::ApiVersionsResponse;
 use milena_wire::{ApiKey, Str};
 
 use crate::Survey;
-use crate::node_settings::{self, described_origin, value_of};
+use crate::node_settings::{self, value_of};
 use crate::survey::Versions;
 
 /// The most topics whose settings are in memory at once.
@@ -142,7 +142,7 @@ fn push(settings: &mut Vec<Setting>, key: &str, value: &str) {
     settings.push(Setting {
         key: key.to_owned(),
         value: value.to_owned(),
-        origin: described_origin(settings.len()),
+        origin: Origin::Described(settings.len()),
     });
 }
 

@@ -13,18 +13,6 @@ const SUPPORTED_MECHANISMS: &str = "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARE
 /// The most refusals that are reported for a node. Each costs a pass over all its settings.
 const REFUSALS_MAX: usize = 50;
 
-/// Stands for the file of settings that a broker has described.
-const DESCRIBED: &str = "DescribeConfigs";
-
-/// The origin of a broker's setting at `index`. It tells which setting an error is about, and is
-/// not shown.
-pub(crate) fn described_origin(index: usize) -> Origin {
-    Origin::File {
-        name: DESCRIBED.into(),
-        line: index + 1,
-    }
-}
-
 /// Adds what Milena makes of the `settings` of `node` to `survey`. Without `sources`, configuration
 /// providers are not run.
 pub(crate) fn examine(
@@ -50,16 +38,14 @@ pub(crate) fn examine(
             Ok((config, warnings)) => {
                 examine_logins(survey, node, &config);
                 for warning in &warnings {
-                    survey.ignored.add(node, without_made_up_origin(warning));
+                    survey.ignored.add(node, warning);
                 }
                 return;
             }
             Err(error) => error,
         };
 
-        survey
-            .refused
-            .add(node, without_made_up_origin(&refusal.to_string()));
+        survey.refused.add(node, &refusal.to_string());
         if !take_out(&mut settings, &refusal) {
             break;
         }
@@ -127,11 +113,4 @@ fn take_out(settings: &mut Vec<Setting>, refusal: &ConfigError) -> bool {
         settings.retain(|setting| setting.key != key);
     }
     true
-}
-
-fn without_made_up_origin(message: &str) -> &str {
-    match message.split_once(": ") {
-        Some((origin, sentence)) if origin.starts_with(DESCRIBED) => sentence,
-        _ => message,
-    }
 }

@@ -163,15 +163,12 @@ fn repeated_key(reader: &mut Reader) -> Result<Option<String>, json::Error> {
     Ok(found)
 }
 
-/// Parses a line.
-pub fn parse_line(text: &[u8]) -> Result<Line<'_>, String> {
-    const EXPECTED: &str =
-        r#"write {"key": …, "value": …}, or leave out --json to send the line as it is"#;
-
+/// Parses a line. The error for JSON that is not a record ends with `advice`.
+pub fn parse_line<'a>(text: &'a [u8], advice: &str) -> Result<Line<'a>, String> {
     let line = parse_json(text)?;
     refuse_repeated_keys(text)?;
     let Json::Object(members) = &line else {
-        return Err(format!("it is not an object, so {EXPECTED}"));
+        return Err(format!("it is not an object, so {advice}"));
     };
     if members.len() == 1
         && let Some(reason) = line.text("incomplete")
@@ -199,7 +196,7 @@ pub fn parse_line(text: &[u8]) -> Result<Line<'_>, String> {
             ("topic" | "offset" | "delivery_count" | "header_count", _) => {}
             ("transaction" | "is_dead_letter", _) if line.get("header_count").is_some() => {}
             ("key_decoder" | "value_decoder", _) => return Err(CHOSEN_DECODER.to_owned()),
-            _ => return Err(format!("a record has no field `{name}`, so {EXPECTED}")),
+            _ => return Err(format!("a record has no field `{name}`, so {advice}")),
         }
     }
 

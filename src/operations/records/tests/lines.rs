@@ -32,7 +32,7 @@ fn a_line_keeps_the_key_and_the_value_whichever_is_decoded() {
             (Some(&decoded_value), decoded_value.json.as_str()),
         ] {
             let line = to_line(&origin, &record, key, value);
-            let Ok(Line::Record(fields)) = parse_line(line.as_bytes()) else {
+            let Ok(Line::Record(fields)) = parse_line(line.as_bytes(), "") else {
                 panic!("{line} is not a record");
             };
 

@@ -29,7 +29,7 @@ pub enum InvalidConfig {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
     /// A properties file has a syntax error.
-    #[error("{origin}: {reason}")]
+    #[error("{}{reason}", .origin.prefix())]
     Syntax {
         /// The file and line.
         origin: Origin,
@@ -37,7 +37,7 @@ pub enum ConfigError {
         reason: &'static str,
     },
     /// An unknown key that looks like a misspelt one.
-    #[error("{origin}: unknown key `{key}`; did you mean `{suggestion}`?")]
+    #[error("{}unknown key `{key}`; did you mean `{suggestion}`?", .origin.prefix())]
     UnknownKey {
         /// The key.
         key: String,
@@ -47,7 +47,7 @@ pub enum ConfigError {
         suggestion: &'static str,
     },
     /// A variable in a value, `${provider:[path:]key}`, that cannot be replaced.
-    #[error("{origin}: `{key}` contains {variable}, but {reason}")]
+    #[error("{}`{key}` contains {variable}, but {reason}", .origin.prefix())]
     Variable {
         /// The key whose value contains it.
         key: String,
@@ -59,7 +59,7 @@ pub enum ConfigError {
         reason: String,
     },
     /// A configuration provider that cannot be used.
-    #[error("{origin}: `{key}`: {reason}")]
+    #[error("{}`{key}`: {reason}", .origin.prefix())]
     Provider {
         /// The invalid key.
         key: String,
@@ -69,7 +69,7 @@ pub enum ConfigError {
         reason: String,
     },
     /// A value that is not valid for its key.
-    #[error("{origin}: {invalid}")]
+    #[error("{}{invalid}", .origin.prefix())]
     Invalid {
         /// Where it was set.
         origin: Origin,
@@ -106,8 +106,10 @@ pub(crate) struct Unused {
 impl Unused {
     pub(crate) fn warning(&self) -> String {
         format!(
-            "{}: `{}` has no effect, as {}",
-            self.origin, self.name, self.reason
+            "{}`{}` has no effect, as {}",
+            self.origin.prefix(),
+            self.name,
+            self.reason
         )
     }
 }

@@ -26,6 +26,9 @@ pub enum Origin {
     },
     /// Dynamic configuration of the cluster.
     Cluster,
+    /// The setting with this index in a broker's answer to DescribeConfigs. The index tells which
+    /// setting an error is about, and means nothing to a user.
+    Described(usize),
     /// The default.
     Default,
 }
@@ -38,12 +41,22 @@ impl fmt::Display for Origin {
             Origin::CommandLine => f.write_str("--set"),
             Origin::Provided { origin, .. } => origin.fmt(f),
             Origin::Cluster => f.write_str("altered configuration"),
+            Origin::Described(_) => f.write_str("DescribeConfigs"),
             Origin::Default => f.write_str("default"),
         }
     }
 }
 
 impl Origin {
+    /// How a message about a setting begins: with the place where a user can change it, if one is
+    /// known.
+    pub(crate) fn prefix(&self) -> String {
+        match self {
+            Origin::Described(_) => String::new(),
+            _ => format!("{self}: "),
+        }
+    }
+
     /// The environment variable that the value comes from, if any.
     pub fn variable(&self) -> Option<&str> {
         match self {

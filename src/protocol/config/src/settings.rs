@@ -57,9 +57,12 @@ impl Settings {
             }
 
             let repetition = match earlier.get(key) {
-                Some(earlier) if earlier.is_file() && origin.is_file() && is_known(key) => Some(
-                    format!("{origin}: `{key}` was already set in {earlier}; this line wins"),
-                ),
+                Some(earlier) if earlier.is_file() && origin.is_file() && is_known(key) => {
+                    Some(format!(
+                        "{}`{key}` was already set in {earlier}; this line wins",
+                        origin.prefix()
+                    ))
+                }
                 _ => None,
             };
             result.add(setting, &mut warnings)?;
@@ -100,13 +103,15 @@ impl Settings {
         let distinct_items = parsed.list().len();
         if distinct_items > 0 && distinct_items < value.split(',').count() {
             warnings.push(format!(
-                "{origin}: `{name}` has duplicate entries, which are ignored"
+                "{}`{name}` has duplicate entries, which are ignored",
+                origin.prefix()
             ));
         }
 
         if !key.has_effect() && Some(value.as_str()) != key.default().text() {
             warnings.push(format!(
-                "{origin}: `{name}` is accepted and has no effect in Milena yet"
+                "{}`{name}` is accepted and has no effect in Milena yet",
+                origin.prefix()
             ));
         }
 

@@ -74,18 +74,21 @@ pub(crate) fn ignore(key: &str, origin: &Origin) -> Result<String, ConfigError> 
 
     if keys::is_open(key) {
         return Ok(format!(
-            "{origin}: `{key}` is accepted and has no effect in Milena yet"
+            "{}`{key}` is accepted and has no effect in Milena yet",
+            origin.prefix()
         ));
     }
     if keys::is_removed(key) {
         return Ok(format!(
-            "{origin}: `{key}` is a key of an earlier Kafka release and is ignored"
+            "{}`{key}` is a key of an earlier Kafka release and is ignored",
+            origin.prefix()
         ));
     }
     if let Some((node, _)) = topic_key(key).and_then(|key| key.broker_synonyms().first()) {
         return Ok(format!(
-            "{origin}: `{key}` is a topic key and is ignored; `{node}` sets the default of all \
-             topics"
+            "{}`{key}` is a topic key and is ignored; `{node}` sets the default of all \
+             topics",
+            origin.prefix()
         ));
     }
 
@@ -94,7 +97,8 @@ pub(crate) fn ignore(key: &str, origin: &Origin) -> Result<String, ConfigError> 
         let is_critical = CRITICAL.iter().any(|start| suggestion.starts_with(*start));
         if !is_critical && *origin != Origin::CommandLine {
             return Ok(format!(
-                "{origin}: unknown key `{key}` is ignored; did you mean `{suggestion}`?"
+                "{}unknown key `{key}` is ignored; did you mean `{suggestion}`?",
+                origin.prefix()
             ));
         }
 
@@ -116,13 +120,15 @@ pub(crate) fn ignore(key: &str, origin: &Origin) -> Result<String, ConfigError> 
 
     if looks_like_a_key(key) {
         Ok(format!(
-            "{origin}: `{key}` is not a broker key and is ignored, as in Kafka"
+            "{}`{key}` is not a broker key and is ignored, as in Kafka",
+            origin.prefix()
         ))
     } else {
         // the text is not shown, since it may be part of a private key that was pasted without its
         // backslashes
         Ok(format!(
-            "{origin}: the line is not a broker setting and is ignored, as in Kafka"
+            "{}the line is not a broker setting and is ignored, as in Kafka",
+            origin.prefix()
         ))
     }
 }

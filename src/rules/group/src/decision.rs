@@ -111,6 +111,7 @@ impl Decision<'_> {
             line: format!("group {}: {what}", Quoted(self.group_id)),
             is_warning,
             event: kind.map(|kind| (Subject::Group(self.group_id.to_string()), kind)),
+            event_text: kind.map(|_| what.to_string()),
         };
         self.outcome.jobs.push(Job::Log(note));
     }

@@ -25,7 +25,7 @@ impl NewEvent {
             subject,
             kind,
             broker: None,
-            text: note.line.clone(),
+            text: note.event_text.as_ref().unwrap_or(&note.line).clone(),
         })
     }
 }
@@ -46,6 +46,9 @@ pub struct Event {
     pub kind: EventKind,
     /// As [`NewEvent::broker`].
     pub broker: Option<i32>,
+    /// The topic and the partition of the log that it is about, in the history of a broker.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub log: Option<(String, i32)>,
     /// One sentence, which may quote clients.
     pub text: String,
 }

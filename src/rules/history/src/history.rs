@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use milena_machine::Subject;
-use milena_types::{NodeId, Timestamp};
+use milena_types::{NodeId, Timestamp, TopicPartition};
 
 use crate::{Event, NewEvent};
 
@@ -60,6 +60,11 @@ impl History {
 
     /// Adds an event, and forgets what no longer fits.
     pub fn record(&mut self, time: Timestamp, new: NewEvent) {
+        self.record_about(time, None, new);
+    }
+
+    /// Like [`History::record`], for an event that may be about one `log` of a broker.
+    pub fn record_about(&mut self, time: Timestamp, log: Option<&TopicPartition>, new: NewEvent) {
         let event = Event {
             time: time.get(),
             last_time: time.get(),
@@ -67,6 +72,7 @@ impl History {
             node: self.node.get(),
             kind: new.kind,
             broker: new.broker.map(NodeId::get),
+            log: log.map(|log| (log.topic.to_string(), log.partition.get())),
             text: new.text[..new.text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned(),
         };
 
@@ -173,7 +179,11 @@ impl Entry {
 
     /// The name is stored twice.
     fn bytes(&self, name: &str) -> usize {
-        let texts: usize = self.events.iter().map(|event| event.text.len()).sum();
+        let mut texts = 0;
+        for event in &self.events {
+            texts += event.text.len();
+            texts += event.log.as_ref().map_or(0, |(topic, _)| topic.len());
+        }
         SUBJECT_BYTES + 2 * name.len() + self.events.len() * EVENT_BYTES + texts
     }
 }

@@ -173,6 +173,22 @@ impl Racks {
     }
 }
 
+/// Why `brokers` cannot hold a partition with so many `replicas`, if they cannot.
+pub fn obstacle(brokers: &[Usable], replicas: usize) -> Option<String> {
+    if brokers.iter().all(|broker| broker.fenced) {
+        return Some("All brokers are currently fenced.".to_owned());
+    }
+
+    if replicas > brokers.len() {
+        return Some(format!(
+            "The target replication factor of {replicas} cannot be reached because only {} \
+             broker(s) are registered or some brokers have all their log directories cordoned.",
+            brokers.len()
+        ));
+    }
+    None
+}
+
 /// The replicas of each of `partitions` new partitions, preferred leader first.
 pub fn place(
     brokers: &[Usable],
@@ -181,20 +197,9 @@ pub fn place(
     seed: u64,
 ) -> Result<Vec<Vec<NodeId>>, ApiError> {
     always!(replicas > 0, "a partition has at least one replica");
-    let fail = |why: String| {
+    if let Some(why) = obstacle(brokers, replicas) {
         let message = format!("Unable to replicate the partition {replicas} time(s): {why}");
-        Err(ApiError::new(ErrorCode::InvalidReplicationFactor, message))
-    };
-    if brokers.iter().all(|broker| broker.fenced) {
-        return fail("All brokers are currently fenced.".to_owned());
-    }
-
-    if replicas > brokers.len() {
-        return fail(format!(
-            "The target replication factor of {replicas} cannot be reached because only {} \
-             broker(s) are registered or some brokers have all their log directories cordoned.",
-            brokers.len()
-        ));
+        return Err(ApiError::new(ErrorCode::InvalidReplicationFactor, message));
     }
 
     let mut racks = Racks::new(brokers, seed);

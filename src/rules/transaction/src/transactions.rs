@@ -350,6 +350,7 @@ fn note(id: &Str, kind: EventKind, line: String) -> Note {
         line,
         is_warning: false,
         event: Some((Subject::Transaction(id.to_string()), kind)),
+        event_text: None,
     }
 }
 

@@ -6,7 +6,7 @@ use milena_history::{Event, EventKind, History, NewEvent, Subject};
 use milena_machine::Note;
 use milena_metrics::Report;
 use milena_runtime::{Clock, Runtime, Shared};
-use milena_types::NodeId;
+use milena_types::{NodeId, TopicPartition};
 
 /// The history of this broker. Clones share it.
 #[derive(Clone)]
@@ -39,6 +39,23 @@ impl Recorder {
             broker: other,
             text: format!("broker {} {what}", self.node),
         });
+    }
+
+    /// Records that this broker cannot open `log`.
+    pub(crate) fn record_failed_log(&self, log: &TopicPartition, reason: &str) {
+        let event = NewEvent {
+            subject: Subject::Broker(self.node),
+            kind: EventKind::StorageFailed,
+            broker: None,
+            text: format!(
+                "broker {} cannot open the log of {log}: {reason}",
+                self.node
+            ),
+        };
+
+        let time = self.clock.wall();
+        self.history
+            .with_now(|history| history.record_about(time, Some(log), event));
     }
 
     /// Records the event that the note of a core reports, if it reports one.

@@ -71,10 +71,7 @@ impl Scratch {
         else {
             drop(process);
             let reason = last_words.await.ok().flatten().unwrap_or_default();
-            return Err(format!(
-                "its node has not started: {}",
-                reason.trim_start_matches("milena: ")
-            ));
+            return Err(format!("its node has not started, and says \"{reason}\""));
         };
 
         let login = SecuritySettings::from_iter([

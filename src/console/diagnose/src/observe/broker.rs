@@ -126,15 +126,15 @@ async fn visible_events(observer: &Observer, mut events: Vec<Event>) -> Vec<Even
     }
 
     let hidden = observer.hidden_topics().await;
-    let names_hidden_log = |text: &str| match &hidden {
-        Some(topics) => topics
-            .iter()
-            .any(|topic| text.contains(&format!("{topic}-"))),
-        None => true,
+    let may_name_hidden_topic = |event: &Event| match (&hidden, &event.log) {
+        (Some(topics), Some((topic, _))) => topics.contains(topic),
+        // An earlier release does not say which log an event is about.
+        (Some(topics), None) => !topics.is_empty(),
+        (None, _) => true,
     };
 
     let before = events.len();
-    events.retain(|event| !(is_failure(event) && names_hidden_log(&event.text)));
+    events.retain(|event| !(is_failure(event) && may_name_hidden_topic(event)));
     if events.len() < before {
         observer.note_unknown("failed logs of topics that the user may not describe".to_owned());
     }

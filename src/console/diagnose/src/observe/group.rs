@@ -251,14 +251,6 @@ async fn history(observer: &Observer, id: &str, group: &GroupDescription) -> Vec
         history.extend(losses);
         history.sort_by_key(|event| event.time);
     }
-
-    // These lines of the node's log begin with the group, which goes without saying here.
-    let prefix = format!("group {}: ", quoted(id));
-    for event in &mut history {
-        if let Some(rest) = event.text.strip_prefix(&prefix) {
-            event.text = rest.to_owned();
-        }
-    }
     history
 }
 

@@ -83,8 +83,11 @@ pub(crate) fn storage_failure<'h>(
 ) -> Option<&'h Event> {
     let is_failure = |event: &&Event| event.kind == EventKind::StorageFailed;
 
-    let names: BTreeSet<String> = logs.iter().map(|log| format!("{log}:")).collect();
-    let names_log = |event: &&Event| event.text.split(' ').any(|word| names.contains(word));
+    let names: BTreeSet<(String, i32)> = logs
+        .iter()
+        .map(|log| (log.topic.to_string(), log.partition.get()))
+        .collect();
+    let names_log = |event: &&Event| event.log.as_ref().is_some_and(|log| names.contains(log));
 
     // The controller also remembers the failures of earlier processes.
     let of_process = after_last(history, EventKind::Registered);

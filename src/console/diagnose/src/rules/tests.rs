@@ -36,6 +36,7 @@ fn event(seconds_ago: i64, kind: EventKind, broker: Option<i32>, text: &str) -> 
         node: 1,
         kind,
         broker,
+        log: None,
         text: text.to_owned(),
     }
 }
@@ -370,11 +371,15 @@ fn a_topic_whose_history_was_forgotten_takes_the_time_from_the_fenced_broker() {
 #[test]
 fn a_storage_failure_of_the_log_itself_counts_most_and_one_of_an_earlier_process_not_at_all() {
     let failure = |text| event(5, EventKind::StorageFailed, None, text);
+    let failure_of = |topic: &str| Event {
+        log: Some((topic.to_owned(), 0)),
+        ..failure("cannot open a log")
+    };
     let history = [
         failure("a directory failed before the restart"),
         event(5, EventKind::Registered, None, "registered"),
-        failure("cannot open the log of old-orders-0: not a directory"),
-        failure("cannot open the log of orders-0: permission denied"),
+        failure_of("old-orders"),
+        failure_of("orders"),
     ];
     let log = TopicPartition {
         topic: orders(),

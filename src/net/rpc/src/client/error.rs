@@ -1,7 +1,7 @@
 //! The errors of a call. After any error except `Connect`, `Authentication`, `Encode` and
 //! `Unsupported`, the request may have taken effect.
 
-use milena_runtime::io;
+use milena_runtime::{before_rewording, io};
 use milena_types::ErrorCode;
 use milena_wire::{DecodeError, EncodeError};
 
@@ -68,11 +68,9 @@ pub enum RpcError {
 impl RpcError {
     pub(crate) fn connect(host: &str, port: u16, error: &io::Error) -> RpcError {
         let refused = error.kind() == io::ErrorKind::ConnectionRefused;
-        let message = error.to_string();
 
         // The errors of the real network already contain the address.
-        let prefix = format!("cannot connect to {host}:{port}: ");
-        let reason = message.strip_prefix(&prefix).unwrap_or(&message).to_owned();
+        let reason = before_rewording(error);
         RpcError::Connect {
             host: host.to_owned(),
             port,

@@ -394,9 +394,9 @@ fn rack_aware_reads(settings: &Settings, warnings: &mut Vec<String>) -> bool {
         Some(LEADER_SELECTOR) | None => false,
         Some(_) => {
             warnings.push(format!(
-                "{}: `{KEY}` is not loaded, so consumers read from leaders; Milena has only \
+                "{}`{KEY}` is not loaded, so consumers read from leaders; Milena has only \
                  {RACK_SELECTOR}",
-                settings.origin(KEY)
+                settings.origin(KEY).prefix()
             ));
             false
         }
@@ -413,8 +413,8 @@ fn replication_factor(settings: &Settings, is_controller: bool, warnings: &mut V
         Ok(-1) if !is_controller => -1,
         _ => {
             warnings.push(format!(
-                "{}: `{KEY}` is not between 1 and 32767, so topics that need it are refused",
-                settings.origin(KEY)
+                "{}`{KEY}` is not between 1 and 32767, so topics that need it are refused",
+                settings.origin(KEY).prefix()
             ));
             i16::MAX
         }

@@ -76,7 +76,8 @@ impl TieringConfig {
             if url(settings).is_some() {
                 let origin = settings.origin(URL);
                 warnings.push(format!(
-                    "{origin}: `{URL}` has no effect, since `{ENABLE}` is false"
+                    "{}`{URL}` has no effect, since `{ENABLE}` is false",
+                    origin.prefix()
                 ));
             }
             prefixed.warn_of_unread("has no effect, since tiered storage is off", warnings);

@@ -52,7 +52,10 @@ impl<'a> Prefixed<'a> {
     /// Adds a warning for each setting that was not read. `reason` continues the sentence.
     pub(super) fn warn_of_unread(self, reason: &str, warnings: &mut Vec<String>) {
         for (name, (_, origin)) in self.unread {
-            warnings.push(format!("{origin}: `{name}` is accepted and {reason}"));
+            warnings.push(format!(
+                "{}`{name}` is accepted and {reason}",
+                origin.prefix()
+            ));
         }
     }
 }

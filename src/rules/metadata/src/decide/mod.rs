@@ -87,6 +87,7 @@ impl Decision {
             line,
             is_warning: false,
             event: None,
+            event_text: None,
         });
     }
 
@@ -96,6 +97,7 @@ impl Decision {
             line,
             is_warning: false,
             event: Some((Subject::Broker(broker), kind)),
+            event_text: None,
         });
     }
 
@@ -111,6 +113,7 @@ impl Decision {
             line,
             is_warning: true,
             event: None,
+            event_text: None,
         });
     }
 }

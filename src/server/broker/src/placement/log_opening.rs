@@ -5,7 +5,6 @@
 use std::sync::Arc;
 
 use milena_config::TopicConfig;
-use milena_history::EventKind;
 use milena_log::{Log, LogConfig, LogError, LogFiles, copied};
 use milena_probe::sometimes;
 use milena_runtime::{Runtime, io};
@@ -122,9 +121,7 @@ impl LogOpening {
                     "a partition whose log could not be opened was taken out of service alone"
                 );
                 tracing::error!(partition = %wanted.name, reason, "partition out of service");
-                let what = format!("cannot open the log of {}: {reason}", wanted.name);
-                self.recorder
-                    .record_own(EventKind::StorageFailed, None, &what);
+                self.recorder.record_failed_log(&wanted.name, &reason);
                 return Hosted::Offline { can_retry };
             }
         };

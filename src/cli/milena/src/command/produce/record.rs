@@ -54,7 +54,9 @@ impl<'a> Records<'a> {
         }
 
         if produce.json {
-            match parse_line(&item)? {
+            let advice =
+                r#"write {"key": …, "value": …}, or leave out --json to send the line as it is"#;
+            match parse_line(&item, advice)? {
                 Line::Record(fields) => self.fill_from_json(*fields, &mut record)?,
                 Line::Incomplete(reason) => {
                     output::problem(format_args!("warning: the download says: {reason}"));

@@ -54,6 +54,7 @@ pub(crate) fn register_broker(
                 line,
                 is_warning: sessions.reject(id, request.incarnation_id),
                 event: Some((Subject::Broker(id), EventKind::RegistrationRefused)),
+                event_text: None,
             });
 
             return (decision, error_response(error.code));

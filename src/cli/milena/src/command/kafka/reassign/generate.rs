@@ -1,7 +1,7 @@
 //! `--generate` places the partitions of topics as if they were new.
 
 use clap::Args;
-use milena_metadata::placement::{Usable, place};
+use milena_metadata::placement::{Usable, obstacle, place};
 use milena_terminal::output;
 use milena_types::{NodeId, TopicName};
 use serde::Deserialize;
@@ -48,16 +48,13 @@ pub async fn propose(session: &Session, options: &Proposal) -> Outcome {
     let partitions = Vec::from_iter(current.replicas.keys().cloned());
     for of_topic in partitions.chunk_by(|left, right| left.topic == right.topic) {
         let factor = current.replicas[&of_topic[0]].len().max(1);
+        if let Some(why) = obstacle(&brokers, factor) {
+            return Err(why.into());
+        }
+
         let seed = client.runtime().random_below(u64::MAX);
-        let placed = place(&brokers, of_topic.len(), factor, seed).map_err(|error| {
-            // Only the controller puts an introduction before the reason.
-            error
-                .message
-                .rsplit(": ")
-                .next()
-                .unwrap_or_default()
-                .to_owned()
-        })?;
+        let placed =
+            place(&brokers, of_topic.len(), factor, seed).map_err(|error| error.message)?;
         proposed
             .replicas
             .extend(of_topic.iter().cloned().zip(placed));
