@@ -9,7 +9,7 @@ ends the measurement. After --idle seconds without requests, the resident memory
 The servers run in turns, so that other load on the machine affects all of them.
 
 In a command, {dir} is replaced by an empty directory, {port} by a free port for clients, and {port2} by another one.
---kafka also measures Apache Kafka with ../peer-kafka, which needs Java and Maven. Otherwise only Python's standard
+--kafka also measures Apache Kafka with ../harness/peer-kafka, which needs Java and Maven. Otherwise only Python's standard
 library is needed.
 """
 

@@ -16,7 +16,7 @@ import time
 
 from paired import clients, compare, parser
 from harness.usage import cpu_seconds, resident_mib
-from support import PARTITIONS, PATIENCE_SECONDS, Consumer, Fault
+from proofs.transactions.support import PARTITIONS, PATIENCE_SECONDS, Consumer, Fault
 
 TOPIC = "load"
 

@@ -4,9 +4,9 @@ import argparse
 import os
 import sys
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "transactions"))
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 
-from support import clients, running, servers  # noqa: E402
+from proofs.transactions.support import clients, running, servers  # noqa: E402
 
 __all__ = ["clients", "compare", "numbers", "parser"]
 

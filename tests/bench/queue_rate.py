@@ -12,7 +12,7 @@ import subprocess
 
 from paired import clients, compare, parser
 from harness.usage import cpu_seconds
-from support import Fault
+from proofs.transactions.support import Fault
 
 # title, workers, jobs a poll, jobs in a round, jobs a second (0: a backlog)
 LOADS = [

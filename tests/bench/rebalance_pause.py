@@ -10,7 +10,7 @@ import statistics
 import time
 
 from paired import compare, numbers, parser
-from support import PATIENCE_SECONDS, Consumer
+from proofs.transactions.support import PATIENCE_SECONDS, Consumer
 
 SESSION = ["group.consumer.session.timeout.ms=10000", "group.consumer.min.session.timeout.ms=10000"]
 PROCESSES = multiprocessing.get_context("spawn")

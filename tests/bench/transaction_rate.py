@@ -11,7 +11,7 @@ import subprocess
 
 from paired import clients, compare, numbers, parser
 from harness.usage import cpu_seconds
-from support import PARTITIONS, Fault, until
+from proofs.transactions.support import PARTITIONS, Fault, until
 
 
 def measure(cluster, options):

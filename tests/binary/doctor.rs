@@ -1,4 +1,4 @@
-//! What `milena doctor` finds about the services beside a node. `tests/diagnose` has more faults.
+//! What `milena doctor` finds about the services beside a node. `tests/proofs/diagnose` has more faults.
 
 use std::fs;
 use std::process::Command;

@@ -40,7 +40,6 @@ mod service_metrics;
 mod sql;
 mod stored_data;
 mod stored_settings;
-#[path = "../support/mod.rs"]
 mod support;
 mod tiering;
 mod tiering_mistakes;

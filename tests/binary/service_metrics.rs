@@ -1,4 +1,4 @@
-//! The values at `/metrics` of the registry, Connect and SQL. `tests/monitoring` has the proof with
+//! The values at `/metrics` of the registry, Connect and SQL. `tests/proofs/monitoring` has the proof with
 //! Prometheus.
 
 use std::fs;

@@ -2,7 +2,7 @@
 //
 //     java -cp "$JARS/*" Verdicts.java > verdicts.txt
 //
-// where $JARS is what `KAFKA_VERSION=4.4.0 tests/peer-kafka/fetch` prints. Deterministic. Every key of a broker and of a
+// where $JARS is what `KAFKA_VERSION=4.4.0 tests/harness/peer-kafka/fetch` prints. Deterministic. Every key of a broker and of a
 // topic gets a set of values by its type and its own limits, one at a time in an otherwise minimal configuration, as
 // `new KafkaConfig` takes it at a start and the controller's validator for CreateTopics and AlterConfigs. The lines are:
 //

@@ -7,7 +7,7 @@ from .lab import run
 
 # A short program ends before the optimising compiler pays off.
 QUICK_START = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
-LOGGING = f"-Dlog4j2.configurationFile={programs.ROOT}/tests/peer-kafka/log4j2-tools.properties"
+LOGGING = f"-Dlog4j2.configurationFile={programs.ROOT}/tests/harness/peer-kafka/log4j2-tools.properties"
 # Maven does not find the file connectors of 4.4.0, and the older ones do not link against its classes.
 RELEASE_WITH_FILE_CONNECTORS = "4.3.1"
 

@@ -103,13 +103,13 @@ def kafka_jars(version: str | None = None) -> Path:
     """The folder of Apache Kafka's jars."""
     maven()
     chosen = ["env", f"KAFKA_VERSION={version}"] if version else []
-    return _download("Apache Kafka", *chosen, ROOT / "tests/peer-kafka/fetch")
+    return _download("Apache Kafka", *chosen, ROOT / "tests/harness/peer-kafka/fetch")
 
 
 def debezium() -> Path:
     """The `plugin.path` with Debezium's connectors for Postgres and MySQL."""
     maven()
-    return _download("Debezium", ROOT / "tests/peer-kafka/debezium/fetch")
+    return _download("Debezium", ROOT / "tests/harness/peer-kafka/debezium/fetch")
 
 
 def openssl() -> str:

@@ -14,7 +14,7 @@ from .cluster import CLUSTER_ID, Cluster, replication
 from .lab import Command, Lab, Process, Settings, free_port, run
 from .waiting import PATIENCE_SECONDS
 
-PEER_KAFKA = str(programs.ROOT / "tests/peer-kafka/kafka")
+PEER_KAFKA = str(programs.ROOT / "tests/harness/peer-kafka/kafka")
 QUICK_JVM = {"JAVA_TOOL_OPTIONS": "-XX:TieredStopAtLevel=1"}
 FEW_PARTITIONS = {f"{topic}.num.partitions": 3 for topic in ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic")}
 

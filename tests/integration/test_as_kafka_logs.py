@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 import pytest
-from growth.wire import crc32c, varint
+from proofs.growth.wire import crc32c, varint
 from harness import programs, servers
 from harness.lab import Settings
 from harness.waiting import until, until_equal

@@ -1,4 +1,4 @@
-"""What the Helm chart refuses before it needs Kubernetes. tests/kubernetes runs its releases."""
+"""What the Helm chart refuses before it needs Kubernetes. tests/proofs/kubernetes runs its releases."""
 
 import json
 import re

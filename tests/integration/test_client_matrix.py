@@ -11,10 +11,10 @@ import pytest
 from harness import programs
 from harness.lab import Lab, run
 from harness.servers import Servers
-from logs import shapes
-from logs.libraries import LIBRARIES, expected_records, read
-from logs.model import assert_same
-from logs.topic import SETTINGS, Topic
+from proofs.logs import shapes
+from proofs.logs.libraries import LIBRARIES, expected_records, read
+from proofs.logs.model import assert_same
+from proofs.logs.topic import SETTINGS, Topic
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:

@@ -1,4 +1,4 @@
-"""One way through the console in Chromium. tests/console visits every page."""
+"""One way through the console in Chromium. tests/proofs/console visits every page."""
 
 from harness.browser import Browser, expect
 from harness.cluster import Cluster

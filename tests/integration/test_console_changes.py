@@ -1,4 +1,4 @@
-"""The guards of the console's changes and of its addresses, through its API. tests/console has the pages."""
+"""The guards of the console's changes and of its addresses, through its API. tests/proofs/console has the pages."""
 
 import base64
 import contextlib

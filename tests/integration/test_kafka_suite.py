@@ -1,7 +1,7 @@
-"""The rules by which tests/kafka_suite accepts a result."""
+"""The rules by which tests/proofs/kafka_suite accepts a result."""
 
 import pytest
-from kafka_suite.verdicts import Run, parse_expected, surprise
+from proofs.kafka_suite.verdicts import Run, parse_expected, surprise
 
 EXPECTED = parse_expected(["[form] Another message.", "A#all", "A#second 2", "[race] Timing.", "A#racy", "[disabled] By Kafka.", "A#off"])
 

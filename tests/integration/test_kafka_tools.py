@@ -1,4 +1,4 @@
-"""Kafka's tools and the variables of its images. tests/tools compares many more lines with Kafka's own tools."""
+"""Kafka's tools and the variables of its images. tests/proofs/tools compares many more lines with Kafka's own tools."""
 
 import json
 import os

@@ -5,7 +5,7 @@ import re
 import socket
 from contextlib import closing
 
-from growth.wire import blob, pack, text
+from proofs.growth.wire import blob, pack, text
 from harness import programs
 from harness.cluster import Cluster
 from harness.lab import Lab, Settings, free_port, run

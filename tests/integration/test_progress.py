@@ -12,7 +12,7 @@ from harness.lab import Lab, Settings, free_port, run
 from harness.user import User
 from harness.waiting import until
 from harness.worker import Worker
-from sick_node.faults import Disk, slow_syncs
+from proofs.sick_node.faults import Disk, slow_syncs
 
 
 def found(cluster: Cluster, code: str) -> list[Any]:

@@ -13,8 +13,8 @@ from harness import programs
 from harness.cluster import Cluster
 from harness.lab import Lab, Settings, run
 from harness.waiting import until
-from sick_node.faults import Disk, slow_syncs
-from sick_node.trial import TOPIC, Nodes, Traffic
+from proofs.sick_node.faults import Disk, slow_syncs
+from proofs.sick_node.trial import TOPIC, Nodes, Traffic
 
 # No timeout of a server or of the producer ends the wait in these tests.
 NO_LAG_LIMIT = {"replica.lag.time.max.ms": 3_600_000}

@@ -1,6 +1,6 @@
 """`milena-sim test` as a user runs it. The faults here strike at a request that the program waits for, so no speed matters.
 
-`tests/applications/run` has all bugs and languages.
+`tests/proofs/applications/run` has all bugs and languages.
 """
 
 import fcntl
@@ -18,7 +18,7 @@ import pytest
 from harness.programs import ROOT
 from harness.waiting import until
 
-APPLICATIONS = ROOT / "tests/applications"
+APPLICATIONS = ROOT / "tests/proofs/applications"
 INVOICES = [sys.executable, str(APPLICATIONS / "invoices.py")]
 PATIENT = ["--settle", "1s", "--patience", "5m"]
 ONE_KILL = ["--input", "orders", "--only", "kill-after-commit"]

@@ -5,7 +5,7 @@ from struct import Struct
 from typing import Any
 from uuid import UUID
 
-from growth.wire import crc32c, varint
+from proofs.growth.wire import crc32c, varint
 
 from .schema import Field, Message
 

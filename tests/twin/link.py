@@ -7,7 +7,7 @@ from enum import IntEnum
 from io import BytesIO
 from typing import NamedTuple
 
-from growth.wire import blob, pack, text
+from proofs.growth.wire import blob, pack, text
 
 from . import codec
 from .schema import Message, definition, layout, versions

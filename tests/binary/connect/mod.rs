@@ -1,5 +1,5 @@
 //! Connect with the real binary: a file goes to a topic and into another file, through the child of
-//! `milena serve` and `milena connector`. `tests/connect/` has the comparisons with Kafka Connect
+//! `milena serve` and `milena connector`. `tests/proofs/connect/` has the comparisons with Kafka Connect
 //! and Debezium.
 
 mod confinement;

@@ -1,5 +1,5 @@
 //! SQL with the real binary: a query on a plain topic, and a persistent query that continues after
-//! a restart. The language is tested in `src/sql/sql/cases`; `tests/sql/` has the longer proofs.
+//! a restart. The language is tested in `src/sql/sql/cases`; `tests/proofs/sql/` has the longer proofs.
 
 mod creators;
 mod statements;

@@ -1,5 +1,5 @@
 //! A cluster that lived through Apache Kafka 2.8 on ZooKeeper, a migration with 3.9, and 4.3.
-//! `tests/aged/age.py` made it, and `tests/aged/Clients.java` tells what is in it.
+//! `tests/proofs/aged/age.py` made it, and `tests/proofs/aged/Clients.java` tells what is in it.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -400,7 +400,7 @@ mod tests {
             .flat_map(words)
             .collect();
         let compared: BTreeSet<&str> =
-            words(include_str!("../../../../tests/security/matrix_cases.py")).collect();
+            words(include_str!("../../../../tests/proofs/security/matrix_cases.py")).collect();
 
         for key in SERVED {
             assert!(
@@ -410,7 +410,7 @@ mod tests {
             );
             assert!(
                 compared.contains(key.name()),
-                "tests/security/matrix_cases.py has no case for {}",
+                "tests/proofs/security/matrix_cases.py has no case for {}",
                 key.name()
             );
         }

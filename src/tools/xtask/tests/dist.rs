@@ -1,4 +1,4 @@
-//! `cargo xtask dist` as a process. `tests/dist` has the tests of its packages.
+//! `cargo xtask dist` as a process. `tests/proofs/dist` has the tests of its packages.
 
 use std::fs;
 use std::process::Command;

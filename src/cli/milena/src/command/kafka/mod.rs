@@ -1,7 +1,7 @@
 //! Kafka's command line tools. Called by one of their names, the binary takes that tool's flags, and
 //! gives its standard output and its exit code, so that health checks and scripts keep working.
 //!
-//! `docs/reference/kafka-tools.md` lists the differences, and `tests/tools` finds them.
+//! `docs/reference/kafka-tools.md` lists the differences, and `tests/proofs/tools` finds them.
 
 mod acls;
 mod api_versions;

@@ -1,5 +1,5 @@
 //! The types against what Debezium 3.7.1 made of the same values
-//! (`tests/connect/debezium.py record`), and any text.
+//! (`tests/proofs/connect/debezium.py record`), and any text.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

@@ -1,4 +1,4 @@
-//! Stories that Apache Kafka's own coordinator has told (`tests/timed`).
+//! Stories that Apache Kafka's own coordinator has told (`tests/golden/timed`).
 
 use std::time::Duration;
 

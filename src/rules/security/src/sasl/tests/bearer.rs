@@ -14,7 +14,7 @@ use super::super::key_set::Algorithm;
 use super::super::key_set::decode;
 use super::*;
 
-/// A key set and a token for each algorithm, made with `Key` of tests/security/journeys/issuer.py.
+/// A key set and a token for each algorithm, made with `Key` of tests/proofs/security/journeys/issuer.py.
 const SIGNED_BY_OPENSSL: &str = include_str!("signed_by_openssl.json");
 const URL: (&str, &str) = ("oauthbearer.jwks.endpoint.url", "file:///keys");
 const ISSUER: (&str, &str) = ("oauthbearer.expected.issuer", "https://issuer.test");
