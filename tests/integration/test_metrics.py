@@ -92,6 +92,7 @@ def test_a_refused_version_names_its_client(lab: Lab) -> None:
     assert any(f'"39-{"x" * 125}"' in what for _, what in findings)
     process.until_printed("39-x")
     assert "x" * 129 not in process.output()
+    process.until("counts the retries", lambda: re.search(r"billing.* Produce version 2,.* repeated=\d+", process.output()))
 
     assert not [series for series in node.scrape() if re.search("persec|timems|clientid|xxx", series)]
 

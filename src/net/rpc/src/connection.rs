@@ -41,6 +41,8 @@ pub(crate) enum End {
     Failed(Error),
     /// The client sent invalid data, or the service closed the connection.
     Refused(String),
+    /// The version of a request is not supported. The warning has been logged.
+    UnsupportedVersion,
     /// The client sent a request after the end of its SASL session.
     Expired,
     /// The client's re-authentication has failed, which is logged already.
@@ -62,7 +64,12 @@ impl End {
     fn is_orderly(&self) -> bool {
         matches!(
             self,
-            End::Refused(_) | End::Expired | End::LoginFailed | End::Replaced | End::Stopped
+            End::Refused(_)
+                | End::UnsupportedVersion
+                | End::Expired
+                | End::LoginFailed
+                | End::Replaced
+                | End::Stopped
         )
     }
 }
@@ -73,6 +80,7 @@ impl fmt::Display for End {
             End::Peer => f.write_str("closed by the client"),
             End::Failed(error) => write!(f, "{error}"),
             End::Refused(reason) => f.write_str(reason),
+            End::UnsupportedVersion => f.write_str("the version of a request is not supported"),
             End::Expired => f.write_str(
                 "its SASL session has expired, and the client did not authenticate again",
             ),
@@ -406,7 +414,7 @@ impl Running<'_> {
             }
             Admission::Refuse(reason) => self.end(End::Refused(reason)),
             Admission::RefuseVersion(refused) => {
-                self.end(End::Refused(refused.to_string()));
+                self.end(End::UnsupportedVersion);
 
                 let now = self.runtime.clock.wall();
                 self.metrics.note_refusal(refused, self.info.peer, now);

@@ -137,8 +137,12 @@ impl ListenerMetrics {
         refused.report_metrics(&self.name, report);
     }
 
+    /// Logs the refusal, and remembers it for `milena doctor`.
     pub(crate) fn note_refusal(&self, refused: RefusedVersion, peer: SocketAddr, now: Timestamp) {
+        // Each retry comes from a new port. Without the port, the log counts it as a repeated line.
         let host = peer.ip().to_canonical();
+        tracing::warn!(listener = self.name.as_str(), peer = %host, "connection closed: {refused}");
+
         self.refused_versions
             .with_now(|all| all.remember(refused, host, now));
     }

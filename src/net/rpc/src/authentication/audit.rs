@@ -79,7 +79,6 @@ impl Audit {
                 tracing::warn!(listener, %peer, "connection closed: {reason}");
             }
             Rejection::Version(refused) => {
-                tracing::warn!(listener, %peer, "connection closed: {refused}");
                 let now = self.runtime.clock.wall();
                 self.metrics.note_refusal(refused.clone(), peer, now);
             }
