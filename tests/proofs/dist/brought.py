@@ -92,6 +92,14 @@ def check_an_unused_volume_is_named(engine: Engine) -> None:
             assert re.findall(r"outside the volume at (\S+),", project.containers["broker"].log()) == unused
 
 
+def check_an_own_command_uses_a_new_volume(engine: Engine) -> None:
+    serve = f"exec milena serve --data /kafka --listen 0.0.0.0:9092 --ready-line '{READY}'"
+    for script in [serve, f"milena format --data /kafka --cluster-id $(milena random-uuid) --standalone && {serve}"]:
+        with Project(engine, {"broker": with_volumes("/kafka") | {"command": ["bash", "-c", script]}}) as project:
+            project.up()
+            stock_client.write_and_read(BROKER, "in the volume")
+
+
 def check_a_script_leaves_a_note_in_the_volume(engine: Engine) -> None:
     command = ["bash", "-c", "date >>/var/lib/kafka/data/starts.txt && exec /etc/confluent/docker/run"]
     with Project(engine, {"broker": with_volumes("/var/lib/kafka/data") | {"command": command}}) as project:
@@ -240,6 +248,7 @@ CHECKS = [
     check_records_outlive_the_container,
     check_data_beside_a_volume_still_opens,
     check_an_unused_volume_is_named,
+    check_an_own_command_uses_a_new_volume,
     check_a_script_leaves_a_note_in_the_volume,
     check_variables_of_debezium,
     check_commands_for_strimzi,

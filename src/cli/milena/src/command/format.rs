@@ -119,6 +119,7 @@ pub async fn apply(
         ignore: options.ignore_formatted,
     };
 
+    super::image::remove_debeziums_entries(&config);
     let done = milena_node::format(runtime, &config, formatting).await;
     let outcome = done.map_err(|error| error.to_string())?;
 

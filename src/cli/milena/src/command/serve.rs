@@ -102,6 +102,7 @@ pub async fn run(host: &Host, mut serve: Serve) -> Result<(), Problem> {
         configure(serve.configuration, listeners, serve.all)?
     };
     logging::audit_to(config.security.audit_log.as_deref())?;
+    super::image::remove_debeziums_entries(&config);
 
     // the examples would fail without a login
     let shows_examples =

@@ -5,11 +5,12 @@ use std::net::ToSocketAddrs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use milena_config::ConfigSources;
+use milena_config::{ConfigSources, ServerConfig};
 use milena_terminal::input::sources::{self, LocalSources};
 use rustix::fs::{Access, access};
 
 use super::messages::Warning;
+use super::volumes::SHARED_TOP;
 
 /// What the image has in `/kafka`, and so every new volume there: an empty directory and a link.
 pub const DEBEZIUMS_DATA: &str = "/kafka/data";
@@ -166,9 +167,15 @@ pub fn check_owner(data: &str) -> Option<Warning> {
 
 /// A node would take them for partitions if `/kafka` itself is its directory. Only an empty
 /// directory and the image's own link go; the node names whatever stays.
-pub fn remove_debeziums_entries() {
-    let _ = fs::remove_dir(DEBEZIUMS_DATA);
-    if fs::read_link(DEBEZIUMS_TOOLS).is_ok_and(|target| target.ends_with("opt/kafka/bin")) {
+pub fn remove_debeziums_entries(config: &ServerConfig) {
+    let mut directories = config.log_dirs.iter().chain([&config.metadata_log_dir]);
+    if !directories.any(|path| Path::new(path) == Path::new(SHARED_TOP)) {
+        return;
+    }
+
+    // The link shows that the entries come from the image, so it goes last.
+    if fs::read_link(DEBEZIUMS_TOOLS).is_ok_and(|target| target == Path::new("../opt/kafka/bin")) {
+        let _ = fs::remove_dir(DEBEZIUMS_DATA);
         let _ = fs::remove_file(DEBEZIUMS_TOOLS);
     }
 }

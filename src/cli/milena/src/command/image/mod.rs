@@ -25,6 +25,7 @@ use milena_config::ConfigSources;
 use milena_terminal::input::sources::{self, LocalSources};
 use milena_terminal::{Problem, output};
 
+pub use container::remove_debeziums_entries;
 use container::{Container, Files};
 use messages::Refusal;
 use settings::Settings;
@@ -133,9 +134,6 @@ fn prepare(file: Option<&str>) -> Result<(Settings, String), Refusal> {
 
     let data = volumes::choose(&mut settings, &Container::inspect());
     settings.warnings.extend(container::check_owner(&data));
-    if volumes::uses_shared_top(&settings) {
-        container::remove_debeziums_entries();
-    }
     Ok((settings, data))
 }
 

@@ -16,7 +16,7 @@ use super::messages::Warning;
 use super::settings::Settings;
 
 /// wurstmeister's volume, which is also the home of Debezium's image.
-const SHARED_TOP: &str = "/kafka";
+pub const SHARED_TOP: &str = "/kafka";
 
 const OWN: &str = "/var/lib/kafka/data";
 /// Apache's and Confluent's directories. The first releases chose among these, in this order.
@@ -90,13 +90,6 @@ pub fn choose(settings: &mut Settings, files: &impl Files) -> String {
         .warnings
         .extend(unused_volumes(&data, &places, files));
     data
-}
-
-/// Whether `/kafka` itself is one of the node's directories.
-pub fn uses_shared_top(settings: &Settings) -> bool {
-    let lists = [LOG_DIRS, "log.dir", "metadata.log.dir"].map(|key| settings.get(key));
-    let mut directories = lists.into_iter().flatten().flat_map(|list| list.split(','));
-    directories.any(|path| Path::new(path.trim()) == Path::new(SHARED_TOP))
 }
 
 /// Where Kafka's images keep their data.
