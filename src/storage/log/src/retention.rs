@@ -4,8 +4,9 @@
 //! The oldest segments are deleted first, and none is skipped. Nothing at or above the bound (the
 //! high watermark or the last stable offset) is deleted. The rules apply in this order: segments
 //! below the log start offset, then those beyond `retention.bytes`, then those older than
-//! `retention.ms`. The active segment is deleted only if it has records and all others are deleted
-//! because of size or time. It is rolled first.
+//! `retention.ms`. The active segment is deleted only if it has records and `cleanup.policy` contains
+//! `delete`. It is rolled first. Unlike in Kafka, that also happens when all its records are below the
+//! log start offset, so that deleting them frees a full disk.
 
 use milena_probe::always;
 use milena_types::{Offset, Timestamp};
@@ -64,12 +65,12 @@ pub fn plan(
         let Some(segment) = segments.get(index) else {
             return false;
         };
-        let is_empty_active = index == last && segment.size == 0;
-        segment.end <= bound && !is_empty_active
+        let stays_active = index == last && (segment.size == 0 || !retention.delete);
+        segment.end <= bound && !stays_active
     };
 
     let mut plan = Plan::default();
-    while plan.delete < last && may_delete(plan.delete) && segments[plan.delete].end <= log_start {
+    while may_delete(plan.delete) && segments[plan.delete].end <= log_start {
         plan.delete += 1;
         plan.below_start += 1;
     }
@@ -190,6 +191,12 @@ mod tests {
         assert_eq!(deleted(THREE, 19, 30, kept), 1);
         assert_eq!(deleted(THREE, 30, 30, kept), 2, "the active segment stays");
         assert_eq!(deleted(THREE, 19, 30, FOR_EVER), 1);
+    }
+
+    #[test]
+    fn the_active_segment_goes_with_its_last_record() {
+        assert_eq!(deleted(THREE, 29, 30, FOR_EVER), 2);
+        assert_eq!(deleted(THREE, 30, 30, FOR_EVER), 3);
     }
 
     #[test]
