@@ -6,10 +6,11 @@
 use std::fmt;
 use std::sync::Arc;
 
-use bytes::Bytes;
+use bytes::{BufMut, Bytes};
+use milena_machine::mix_bits;
 use milena_probe::{always, reachable, sometimes};
 use milena_runtime::sync::Mutex;
-use milena_runtime::{Disk, Open, Runtime, Shared, io};
+use milena_runtime::{Disk, File, Open, Runtime, Shared, io};
 
 use crate::is_no_space;
 
@@ -148,7 +149,7 @@ impl Reserve {
 
     async fn make(&self) -> io::Result<bool> {
         match self.disk.open(RESERVE, Open::Read).await {
-            Ok(file) if file.len().await? == RESERVE_BYTES => return Ok(true),
+            Ok(file) if is_complete(&file).await? => return Ok(true),
             Ok(_) => self.disk.remove(RESERVE).await?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(error),
@@ -179,14 +180,11 @@ impl Reserve {
         }
     }
 
-    /// Writes real data, because a sparse file does not reserve space.
     async fn write(&self) -> io::Result<()> {
         let file = self.disk.open(RESERVE, Open::New).await?;
-        let zeroes = Bytes::from(vec![0; PIECE]);
         let mut written = 0;
         while written < RESERVE_BYTES {
-            file.write_at(written, std::slice::from_ref(&zeroes))
-                .await?;
+            file.write_at(written, &[noise(written)]).await?;
             written += PIECE as u64;
         }
 
@@ -196,4 +194,26 @@ impl Reserve {
         );
         self.disk.sync(&file).await
     }
+}
+
+/// The piece of the file at `position`. Holes and zeroes would reserve next to nothing on a file
+/// system that compresses, and equal pieces on one that shares blocks.
+fn noise(position: u64) -> Bytes {
+    let mut piece = Vec::with_capacity(PIECE);
+    while piece.len() < PIECE {
+        piece.put_u64(mix_bits(position + piece.len() as u64));
+    }
+    piece.into()
+}
+
+/// Whether `file` takes the space of a reserve. Earlier releases filled it with zeroes.
+async fn is_complete(file: &Arc<dyn File>) -> io::Result<bool> {
+    if file.len().await? != RESERVE_BYTES {
+        return Ok(false);
+    }
+
+    let mut end = [0_u8; 8];
+    let position = RESERVE_BYTES - end.len() as u64;
+    file.read_exact_at(position, &mut end).await?;
+    Ok(end != [0; 8])
 }
