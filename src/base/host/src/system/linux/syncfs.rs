@@ -9,6 +9,7 @@ use std::os::linux::fs::MetadataExt;
 use std::path::Path;
 use std::sync::Mutex;
 
+use rustix::fs::StatVfsMountFlags;
 use rustix::io::Errno;
 
 use super::sync_range;
@@ -50,6 +51,16 @@ impl Whole {
         }))
     }
 
+    /// Older kernels make ext4 read-only after an error, and syncfs then succeeds without writing
+    /// anything.
+    fn check_writable(&self) -> Result<(), Errno> {
+        let flags = rustix::fs::fstatvfs(&self.root)?.f_flag;
+        if flags.contains(StatVfsMountFlags::RDONLY) {
+            return Err(Errno::ROFS);
+        }
+        Ok(())
+    }
+
     /// Starts to write the dirty pages of `file`.
     fn begin(&self, file: &fs::File) -> io::Result<()> {
         if file.metadata()?.st_dev() != self.device {
@@ -73,7 +84,7 @@ impl WholeFileSystem for Whole {
         }
 
         let mut results: Vec<_> = files.iter().map(|file| self.begin(file)).collect();
-        let whole = rustix::fs::syncfs(&self.root);
+        let whole = rustix::fs::syncfs(&self.root).and_then(|()| self.check_writable());
         *is_trusted = whole.is_ok();
 
         for (file, result) in files.iter().zip(&mut results) {
