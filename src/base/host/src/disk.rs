@@ -289,6 +289,10 @@ impl Disk for HostDisk {
     fn space<'a>(&'a self) -> BoxFuture<'a, io::Result<Space>> {
         self.run("ask for the space of", "", |path| {
             let stat = rustix::fs::statvfs(path)?;
+            if stat.f_blocks == 0 {
+                return Ok(Space::UNKNOWN);
+            }
+
             let bytes = |blocks: u64| blocks.saturating_mul(stat.f_frsize);
             Ok(Space {
                 free: bytes(stat.f_bavail),

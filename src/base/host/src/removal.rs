@@ -67,7 +67,7 @@ fn cut_in_steps(
 
         // Deletions must keep up with the writers. So it stops while the rest of the file still makes
         // up for what they have taken.
-        if free + bytes_left / 2 < free_before {
+        if free.saturating_add(bytes_left / 2) < free_before {
             break;
         }
     }
@@ -76,7 +76,7 @@ fn cut_in_steps(
 
 fn free_bytes(file: &File) -> io::Result<u64> {
     let stat = fstatvfs(file)?;
-    Ok(stat.f_bfree * stat.f_frsize)
+    Ok(stat.f_bfree.saturating_mul(stat.f_frsize))
 }
 
 #[cfg(test)]

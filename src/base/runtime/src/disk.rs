@@ -80,6 +80,15 @@ pub struct Space {
     pub total: u64,
 }
 
+impl Space {
+    /// A volume that reports no size, such as ramfs and some FUSE file systems. It has room for
+    /// anything, until a write fails.
+    pub const UNKNOWN: Space = Space {
+        free: u64::MAX,
+        total: 0,
+    };
+}
+
 /// An entry of a directory.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Entry {

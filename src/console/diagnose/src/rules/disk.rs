@@ -8,7 +8,7 @@ use crate::finding::Finding;
 use crate::text::span;
 
 /// A disk is nearly full if fewer percent are free, as for the alert `DiskNearlyFull`.
-const FREE_PERCENT_MIN: u64 = 15;
+const FREE_PERCENT_MIN: u128 = 15;
 
 /// The metrics of syncs, each with the seconds from which its disk is slow. A probe writes one block,
 /// while a commit may write many megabytes, and one long sync may be chance.
@@ -56,7 +56,8 @@ pub(crate) fn controller_space(node: &str, facts: &NodeFacts) -> Option<Finding>
 }
 
 pub(super) fn nearly_full(name: &str, free: u64, total: u64, advice: &str) -> Option<Finding> {
-    let percent = free.saturating_mul(100).checked_div(total)?;
+    // Amazon EFS reports 8 EiB.
+    let percent = (u128::from(free) * 100).checked_div(u128::from(total))?;
     (percent < FREE_PERCENT_MIN).then(|| {
         let what = format!("{name} has only {percent} % free ({} MiB)", free >> 20);
         Finding::warning("disk-nearly-full", what, advice)

@@ -58,8 +58,10 @@ impl Volume {
 
     fn report(&self, report: &mut Report) {
         let directory = ("directory", self.directory.as_str());
-        report.add(&SIZE, &[directory], self.space.total);
-        report.add(&FREE, &[directory], self.space.free);
+        if self.space != Space::UNKNOWN {
+            report.add(&SIZE, &[directory], self.space.total);
+            report.add(&FREE, &[directory], self.space.free);
+        }
         if self.rescues > 0 {
             report.add(&RESCUES, &[directory], self.rescues);
         }

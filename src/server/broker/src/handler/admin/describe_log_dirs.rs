@@ -118,8 +118,8 @@ async fn describe(
 
     let space = directory.disk().space().await.ok();
     let bytes = |field: fn(Space) -> u64| match space {
+        None | Some(Space::UNKNOWN) => -1,
         Some(space) => i64::try_from(field(space)).unwrap_or(i64::MAX),
-        None => -1,
     };
 
     DescribeLogDirsResult {
