@@ -13,6 +13,9 @@ use milena_config::{Origin, Setting};
 const LOGGER: &str = "milena::input::memory";
 
 const REQUEST_SIZE: &str = "socket.request.max.bytes";
+/// The only budget that is not set in bytes.
+const PRODUCER_ENTRIES: &str = "milena.producer.state.max.entries";
+const PRODUCER_ENTRY_BYTES: u64 = 300;
 
 const MIB: u64 = 1 << 20;
 /// No budget falls below this: it must hold several batches of the default size.
@@ -27,7 +30,7 @@ pub struct Budget {
     must_hold: &'static [(&'static str, u64)],
 }
 
-/// The budgets of a node. Together they take less than half of the limit.
+/// The budgets of a node. Together they leave a part of the limit for partitions and connections.
 pub const NODE: &[Budget] = &[
     Budget {
         key: REQUEST_SIZE,
@@ -40,6 +43,12 @@ pub const NODE: &[Budget] = &[
         default: 256 * MIB,
         divisor: 4,
         must_hold: &[(REQUEST_SIZE, 1), ("message.max.bytes", 2)],
+    },
+    Budget {
+        key: PRODUCER_ENTRIES,
+        default: 2_000_000 * PRODUCER_ENTRY_BYTES,
+        divisor: 4,
+        must_hold: &[],
     },
     Budget {
         key: "log.cleaner.dedupe.buffer.size",
@@ -110,9 +119,13 @@ fn lowered(budgets: &[Budget], settings: &[Setting], limit: u64) -> Vec<Setting>
         }
 
         if bytes < budget.default && find(budget.key).is_none() {
+            let value = match budget.key {
+                PRODUCER_ENTRIES => bytes / PRODUCER_ENTRY_BYTES,
+                _ => bytes,
+            };
             lowered.push(Setting {
                 key: budget.key.to_owned(),
-                value: bytes.to_string(),
+                value: value.to_string(),
                 origin: Origin::Default,
             });
         }
@@ -206,8 +219,9 @@ mod tests {
         let small = node(128 * MIB, &[]);
         assert_eq!(small.queued_max_request_bytes, 32 << 20);
         assert_eq!(small.socket_request_max_bytes, 32 << 20);
+        assert_eq!(small.producer_entries_max, 111_848);
 
-        assert!(lowered(NODE, &[], 1024 * MIB).is_empty());
+        assert!(lowered(NODE, &[], 4096 * MIB).is_empty());
     }
 
     #[test]
