@@ -115,6 +115,7 @@ pub(crate) async fn run(
     let mut connection = Running {
         observer: observer.map(|observer| observer.connected(&established.info)),
         service: &*service,
+        memory: limits.memory.for_user(&established.info.identity.principal),
         info: established.info,
         session: established.session,
         muted: None,
@@ -149,6 +150,7 @@ struct Running<'s> {
     runtime: &'s Runtime,
     service: &'s dyn Service,
     limits: &'s Limits,
+    memory: RequestMemory,
     info: Arc<ConnectionInfo>,
     session: Option<Session>,
     /// The timer of a throttled connection. No request starts before it is ready.
@@ -353,13 +355,13 @@ impl Running<'_> {
         match self.cutter.cut() {
             Ok(Cut::Frame(frame)) => self.start(frame),
             Ok(Cut::Claim(bytes)) if self.session_forbids(bytes) => self.end(End::Expired),
-            Ok(Cut::Claim(bytes)) => match self.limits.memory.try_claim(bytes) {
+            Ok(Cut::Claim(bytes)) => match self.memory.try_claim(bytes) {
                 Some(permit) => self.grant(permit),
                 // The connection is ending, so it does not wait for memory.
                 None if self.ending.is_some() => return false,
                 None => {
                     sometimes!("a request waits for memory");
-                    self.claim = Some(self.limits.memory.claim(bytes));
+                    self.claim = Some(self.memory.claim(bytes));
                 }
             },
             Ok(Cut::Incomplete) => return false,

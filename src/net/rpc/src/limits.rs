@@ -1,11 +1,13 @@
 //! The limits of a server's connections, and the node's memory budget for requests. This module
 //! does not read the configuration.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use milena_runtime::sync::{OwnedSemaphorePermit, Semaphore};
 use milena_runtime::{BoxFuture, Lane};
+use milena_security::Principal;
 
 use crate::{ConnectionDescriptors, ConnectionQuotas, Observer};
 
@@ -82,17 +84,27 @@ impl Default for Limits {
 /// ones cannot starve a large one. A frame larger than the budget gets all of it, and is then the
 /// only one. Replies need no claim, so a node can always answer.
 ///
+/// One user may claim the whole budget, and all users together a quarter more. A claim waits in the
+/// queue of its user first. So a user whose uploads stall holds up only itself.
+///
 /// Not counted are the read buffer of each connection, which has at most 64 KiB, and the slices of
 /// small frames that handlers keep.
 #[derive(Clone, Debug)]
 pub struct RequestMemory {
+    /// What the user of this handle may still claim.
     permits: Arc<Semaphore>,
+    /// What all users may still claim.
+    node_permits: Arc<Semaphore>,
+    users: Arc<Mutex<BTreeMap<Principal, Arc<Semaphore>>>>,
     total_kib: u32,
 }
 
 /// A claim on the budget. Dropping it releases the memory.
 #[derive(Debug)]
-pub struct MemoryPermit(#[expect(dead_code, reason = "held for its drop")] OwnedSemaphorePermit);
+pub struct MemoryPermit {
+    _user: OwnedSemaphorePermit,
+    _node: OwnedSemaphorePermit,
+}
 
 impl RequestMemory {
     /// Frames up to this size are not counted.
@@ -107,7 +119,25 @@ impl RequestMemory {
             .max(1);
         RequestMemory {
             permits: Arc::new(Semaphore::new(total_kib as usize)),
+            node_permits: Arc::new(Semaphore::new(total_kib as usize + spare_kib(total_kib))),
+            users: Arc::default(),
             total_kib,
+        }
+    }
+
+    /// The same budget, for the claims of `user`.
+    pub(crate) fn for_user(&self, user: &Principal) -> RequestMemory {
+        let mut users = self.users.lock().expect("no holder panics");
+        if !users.contains_key(user) {
+            // Forget the users that have neither a connection nor a claim.
+            users.retain(|_, permits| Arc::strong_count(permits) > 1);
+            let permits = Semaphore::new(self.total_kib as usize);
+            users.insert(user.clone(), Arc::new(permits));
+        }
+
+        RequestMemory {
+            permits: users[user].clone(),
+            ..self.clone()
         }
     }
 
@@ -118,19 +148,30 @@ impl RequestMemory {
 
     /// The free memory in bytes.
     pub fn free_bytes(&self) -> u64 {
-        self.permits.available_permits() as u64 * 1024
+        let available = self.node_permits.available_permits();
+        available.saturating_sub(spare_kib(self.total_kib)) as u64 * 1024
     }
 
     /// Claims `bytes` if they are free and no other claim is waiting.
     pub(crate) fn try_claim(&self, bytes: usize) -> Option<MemoryPermit> {
-        let claim = self.permits.clone().try_acquire_many_owned(self.kib(bytes));
-        claim.ok().map(MemoryPermit)
+        let kib = self.kib(bytes);
+        Some(MemoryPermit {
+            _user: self.permits.clone().try_acquire_many_owned(kib).ok()?,
+            _node: self.node_permits.clone().try_acquire_many_owned(kib).ok()?,
+        })
     }
 
     /// Waits until `bytes` are free, and claims them.
     pub(crate) fn claim(&self, bytes: usize) -> BoxFuture<'static, MemoryPermit> {
-        let claim = self.permits.clone().acquire_many_owned(self.kib(bytes));
-        Box::pin(async move { MemoryPermit(claim.await.expect("the budget is never closed")) })
+        let kib = self.kib(bytes);
+        let user = self.permits.clone().acquire_many_owned(kib);
+        let node = self.node_permits.clone().acquire_many_owned(kib);
+        Box::pin(async move {
+            MemoryPermit {
+                _user: user.await.expect("the budget is never closed"),
+                _node: node.await.expect("the budget is never closed"),
+            }
+        })
     }
 
     fn kib(&self, bytes: usize) -> u32 {
@@ -138,6 +179,11 @@ impl RequestMemory {
             .unwrap_or(u32::MAX)
             .min(self.total_kib)
     }
+}
+
+/// What is left for other users while one has claimed a whole budget of `total_kib`.
+fn spare_kib(total_kib: u32) -> usize {
+    total_kib as usize / 4
 }
 
 #[cfg(test)]

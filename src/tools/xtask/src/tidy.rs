@@ -33,6 +33,8 @@ const PLAIN_LOCKS: &[&str] = &[
     "src/server/broker/src/partition/follower_cache.rs",
     // a sum over all replicas, for a limit that need not be exact
     "src/server/broker/src/partition/producer_memory.rs",
+    // finds or creates the semaphore of a user, with the same result in any order
+    "src/net/rpc/src/limits.rs",
     // counts that are only reported
     "src/base/metrics/src/latency.rs",
     "src/server/node/src/monitor/confluent/quantiles.rs",
