@@ -8,6 +8,7 @@ mod backoff;
 mod budget;
 mod note;
 mod random;
+mod shared_limit;
 mod shared_map;
 
 use milena_types::{Instant, Timestamp};
@@ -17,6 +18,7 @@ pub use budget::Budget;
 pub use note::{EventKind, Note, Subject};
 pub use rand::Rng;
 pub use random::{Choose, SplitMix64, mix_bits};
+pub use shared_limit::SharedLimit;
 pub use shared_map::{Entries, SharedMap};
 
 /// The current time, from both clocks of a node.

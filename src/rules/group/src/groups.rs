@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_machine::{Decide, Now, Outcome};
-use milena_probe::{always, expensive, reachable};
+use milena_machine::{Decide, Now, Outcome, SharedLimit};
+use milena_probe::{expensive, reachable};
 use milena_types::{ErrorCode, Instant, Offset, ProducerId};
 use milena_wire::Str;
 
@@ -46,8 +46,10 @@ pub struct Groups {
     /// Whether the log is loaded.
     pub(crate) is_active: bool,
     pub(crate) groups: BTreeMap<Str, Box<Group>>,
-    /// The memory that the groups would take if they were empty.
-    pub(crate) group_bytes: usize,
+    /// The memory that the groups would take if they were empty, by their creators.
+    pub(crate) group_bytes: SharedLimit<Str>,
+    /// The user whose request is being decided; empty if there is none.
+    pub(crate) user: Str,
     /// The groups in the order in which their deadlines must be checked.
     deadlines: BTreeSet<(Instant, Str)>,
     /// The offsets that each open transaction changes.
@@ -73,7 +75,8 @@ impl Groups {
             empty_cluster,
             is_active: false,
             groups: BTreeMap::new(),
-            group_bytes: 0,
+            group_bytes: SharedLimit::new(GROUP_BYTES_MAX),
+            user: Str::new(),
             deadlines: BTreeSet::new(),
             transactions: BTreeMap::new(),
             unreplicated: Unreplicated::default(),
@@ -132,6 +135,7 @@ impl Groups {
     /// outcome can be dropped if its records cannot be written.
     pub fn only_writes(request: &Request) -> bool {
         match request {
+            Request::FromUser { request, .. } => Groups::only_writes(request),
             // A commit also creates its group or renews its member's session, but so would the
             // refused request.
             Request::OffsetCommit { .. }
@@ -230,7 +234,7 @@ impl Groups {
 
     /// Checks that the group exists, or that there is room for it.
     pub(crate) fn check_room(&self, group_id: &Str) -> Result<(), ErrorCode> {
-        let has_room = self.group_bytes + empty_bytes(group_id) <= GROUP_BYTES_MAX;
+        let has_room = empty_bytes(group_id) <= self.group_bytes.room(&self.user);
         if has_room || self.groups.contains_key(group_id) {
             Ok(())
         } else {
@@ -251,9 +255,12 @@ impl Groups {
     pub(crate) fn group_mut(&mut self, group_id: &Str) -> &mut Group {
         if !self.groups.contains_key(group_id) {
             let group_id = group_id.detached();
-            self.group_bytes += empty_bytes(&group_id);
-            self.groups
-                .insert(group_id.clone(), Box::new(Group::new(group_id)));
+            self.group_bytes.take(&self.user, empty_bytes(&group_id));
+            let group = Group {
+                creator: self.user.clone(),
+                ..Group::new(group_id.clone())
+            };
+            self.groups.insert(group_id, Box::new(group));
         }
 
         self.groups
@@ -268,8 +275,8 @@ impl Groups {
             .get(group_id)
             .is_some_and(|group| group.is_unused());
         if is_unused && let Some(group) = self.groups.remove(group_id) {
-            always!(self.group_bytes >= empty_bytes(&group.id));
-            self.group_bytes -= empty_bytes(&group.id);
+            self.group_bytes
+                .release(&group.creator, empty_bytes(&group.id));
             self.deadlines.remove(&(group.listed_at, group.id));
         }
     }

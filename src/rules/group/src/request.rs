@@ -170,9 +170,35 @@ pub enum Request {
     /// Deletes the offsets of topics that were deleted. The ids keep the offsets of topics that
     /// were created again under the same names.
     TopicsDeleted(Vec<(TopicName, TopicId)>),
+    /// Another request with its sender. See [`Request::sent_by`].
+    FromUser {
+        /// The principal.
+        user: Str,
+        /// The request.
+        request: Box<Request>,
+    },
 }
 
 impl Request {
+    /// Lets a group that this request creates count for `user`, so that one user's groups do not
+    /// take the room of all others.
+    #[must_use]
+    pub fn sent_by(self, user: &str) -> Request {
+        match self {
+            Request::JoinGroup { .. }
+            | Request::ConsumerHeartbeat { .. }
+            | Request::ShareHeartbeat { .. }
+            | Request::StreamsHeartbeat { .. }
+            | Request::OffsetCommit { .. }
+            | Request::TransactionalCommit { .. }
+            | Request::AlterShareOffsets(_) => Request::FromUser {
+                user: Str::copy_from(user),
+                request: Box::new(self),
+            },
+            _ => self,
+        }
+    }
+
     /// Finds the mistakes that any broker can name, also one that is not the coordinator. The shell
     /// sends no request that fails here. `sessions` are the allowed timeouts of classic members.
     pub fn check(&self, sessions: RangeInclusive<Duration>) -> Result<(), ErrorCode> {

@@ -17,7 +17,7 @@ pub struct Summary {
 }
 
 impl Summary {
-    /// At this size, new groups are refused.
+    /// At this size, users that have their share get no new groups.
     pub const BYTES_MAX: usize = GROUP_BYTES_MAX;
 }
 
@@ -54,7 +54,7 @@ impl Groups {
     pub fn summary(&self) -> Summary {
         Summary {
             groups: self.groups.values().map(|group| summary(group)).collect(),
-            bytes: self.group_bytes,
+            bytes: self.group_bytes.total(),
         }
     }
 }

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_machine::SharedLimit;
 use milena_probe::{always, reachable, sometimes};
 use milena_types::{ErrorCode, TopicIdPartition};
 use milena_wire::Str;
@@ -13,7 +14,7 @@ use milena_wire::Str;
 pub const INITIAL_EPOCH: i32 = 0;
 /// The epoch of the request that closes a session.
 pub const FINAL_EPOCH: i32 = -1;
-/// The most partitions in all sessions together. One request can name a million.
+/// The limit of partitions in all sessions together. One request can name a million.
 pub const PARTITIONS_MAX: usize = 500_000;
 /// The longest member id that Kafka accepts: a UUID with hyphens.
 const MEMBER_ID_MAX: usize = 36;
@@ -34,6 +35,8 @@ pub struct Serial(u64);
 /// What a ShareFetch changes in its session.
 #[derive(Default, Debug)]
 pub struct FetchChanges {
+    /// Its sender, for whom a new session counts.
+    pub user: Str,
     /// The partitions that it names.
     pub added: BTreeSet<TopicIdPartition>,
     /// The partitions that it does not want any more, even if it names them.
@@ -45,11 +48,11 @@ pub struct FetchChanges {
 /// All sessions. `C` identifies a connection.
 #[derive(Debug)]
 pub struct Sessions<C> {
-    sessions_max: usize,
+    slots: SharedLimit<Str>,
     sessions: BTreeMap<SessionKey, Session<C>>,
     by_connection: BTreeMap<C, BTreeSet<SessionKey>>,
     /// The number of partitions in all sessions.
-    partitions: usize,
+    partitions: SharedLimit<Str>,
     /// The number of sessions that were ever opened.
     opened: u64,
 }
@@ -57,6 +60,7 @@ pub struct Sessions<C> {
 #[derive(Debug)]
 struct Session<C> {
     serial: Serial,
+    user: Str,
     connection: C,
     next_epoch: i32,
     partitions: BTreeSet<TopicIdPartition>,
@@ -79,13 +83,13 @@ impl SessionKey {
 }
 
 impl<C: Ord + Clone> Sessions<C> {
-    /// No sessions yet, and at most `sessions_max`.
+    /// No sessions yet, and a [`SharedLimit`] of `sessions_max`.
     pub fn new(sessions_max: usize) -> Sessions<C> {
         Sessions {
-            sessions_max,
+            slots: SharedLimit::new(sessions_max),
             sessions: BTreeMap::new(),
             by_connection: BTreeMap::new(),
-            partitions: 0,
+            partitions: SharedLimit::new(PARTITIONS_MAX),
             opened: 0,
         }
     }
@@ -103,22 +107,24 @@ impl<C: Ord + Clone> Sessions<C> {
             return self.open(key, connection, changes);
         }
 
-        let room = PARTITIONS_MAX - self.partitions;
         let session = session_at(&mut self.sessions, key, epoch)?;
         if epoch == FINAL_EPOCH {
             return Ok(session.serial);
         }
 
+        let room = self.partitions.room(&session.user);
         if changes.added.difference(&session.partitions).count() > room {
             return Err(ErrorCode::ShareSessionLimitReached);
         }
 
-        self.partitions -= session.partitions.len();
+        self.partitions
+            .release(&session.user, session.partitions.len());
         session.partitions.extend(changes.added);
         for partition in &changes.forgotten {
             session.partitions.remove(partition);
         }
-        self.partitions += session.partitions.len();
+        self.partitions
+            .take(&session.user, session.partitions.len());
 
         session.next_epoch = epoch_after(epoch);
         Ok(session.serial)
@@ -143,7 +149,9 @@ impl<C: Ord + Clone> Sessions<C> {
         let Some(session) = self.sessions.remove(key) else {
             return false;
         };
-        self.partitions -= session.partitions.len();
+        self.slots.release(&session.user, 1);
+        self.partitions
+            .release(&session.user, session.partitions.len());
 
         if let Some(keys) = self.by_connection.get_mut(&session.connection) {
             keys.remove(key);
@@ -201,12 +209,12 @@ impl<C: Ord + Clone> Sessions<C> {
 
     /// The number of sessions, and their limit.
     pub fn slots_in_use(&self) -> (usize, usize) {
-        (self.sessions.len(), self.sessions_max)
+        (self.slots.total(), self.slots.limit())
     }
 
     /// The number of partitions in all sessions.
     pub fn partition_count(&self) -> usize {
-        self.partitions
+        self.partitions.total()
     }
 
     /// A new session replaces the member's old one. As in Kafka, the member keeps its records.
@@ -222,9 +230,9 @@ impl<C: Ord + Clone> Sessions<C> {
 
         // The limits come first: a request that is refused must leave the old session as it is.
         let old = self.sessions.get(key);
-        let has_slot = old.is_some() || self.sessions.len() < self.sessions_max;
+        let has_slot = old.is_some() || self.slots.room(&changes.user) > 0;
         let freed = old.map_or(0, |session| session.partitions.len());
-        if !has_slot || self.partitions - freed + changes.added.len() > PARTITIONS_MAX {
+        if !has_slot || changes.added.len() > freed + self.partitions.room(&changes.user) {
             reachable!("share sessions: the limit was reached");
             return Err(ErrorCode::ShareSessionLimitReached);
         }
@@ -233,13 +241,15 @@ impl<C: Ord + Clone> Sessions<C> {
         sometimes!("share sessions: one replaced another", is_replacement);
 
         self.opened += 1;
-        self.partitions += changes.added.len();
+        self.slots.take(&changes.user, 1);
+        self.partitions.take(&changes.user, changes.added.len());
         let serial = Serial(self.opened);
         let keys = self.by_connection.entry(connection.clone()).or_default();
         keys.insert(key.clone());
 
         let session = Session {
             serial,
+            user: changes.user,
             connection,
             next_epoch: epoch_after(INITIAL_EPOCH),
             partitions: changes.added,

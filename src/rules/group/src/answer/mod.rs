@@ -55,6 +55,12 @@ impl Groups {
         outcome: &mut GroupsOutcome,
     ) {
         let reply = match request {
+            Request::FromUser { user, request } => {
+                self.user = user;
+                self.answer(token, *request, now, outcome);
+                self.user = Str::new();
+                return;
+            }
             Request::JoinGroup {
                 caller,
                 entropy,

@@ -23,6 +23,8 @@ use crate::share::Share;
 #[derive(Clone, Debug)]
 pub(crate) struct Group {
     pub id: Str,
+    /// The user that created it. No record names that user, so this is empty after loading.
+    pub creator: Str,
     pub classic: Classic,
     /// The group, if it is of another type than the classic one.
     pub typed: Option<Box<Typed>>,
@@ -42,6 +44,7 @@ impl Group {
     pub(crate) fn new(id: Str) -> Group {
         Group {
             id,
+            creator: Str::new(),
             classic: Classic::default(),
             typed: None,
             is_ahead_of_record: false,

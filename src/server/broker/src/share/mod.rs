@@ -104,8 +104,9 @@ impl Shares {
         key: SessionKey,
         epoch: i32,
         connection: &ConnectionInfo,
-        changes: FetchChanges,
+        mut changes: FetchChanges,
     ) -> Result<(Session, Vec<TopicIdPartition>), ErrorCode> {
+        changes.user = Str::copy_from(connection.identity.principal.as_str());
         let connection = ConnectionKey::of(connection);
         self.registry
             .with(|Registry { sessions, .. }| {
