@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::{Either, select};
 use milena_node::{Format, Formatting, StoppedNode};
-use milena_recovery::{Choices, Plan, Survey, Warning};
+use milena_recovery::{Choices, Plan, RecoveryError, Survey, Warning};
 use milena_sim_cluster::cluster::Cluster;
 use milena_world::{DiskControl, DiskOp};
 
@@ -33,7 +33,7 @@ pub async fn recover(context: &Context, machines: &[Cluster], choices: &Choices)
         for machine in machines {
             surveys.push(survey(context, machine).await);
         }
-        let plan = Arc::new(Plan::new(surveys, choices).unwrap());
+        let plan = Arc::new(make_plan(surveys, choices));
         context
             .world
             .note("op", format!("plan {}: {:?}", plan.id(), plan.warnings));
@@ -52,6 +52,21 @@ pub async fn recover(context: &Context, machines: &[Cluster], choices: &Choices)
         }
         context.did("recovery: recovered");
         return plan;
+    }
+}
+
+fn make_plan(surveys: Vec<Survey>, choices: &Choices) -> Plan {
+    match Plan::new(surveys.clone(), choices) {
+        // A slow node may not have heard that a topic is deleted. The command then asks whether
+        // there was a second quorum, and this operator knows that there was none.
+        Err(RecoveryError::Disputed { newest, .. }) => {
+            let answered = Choices {
+                metadata_of: Some(newest),
+                ..choices.clone()
+            };
+            Plan::new(surveys, &answered).unwrap()
+        }
+        plan => plan.unwrap(),
     }
 }
 

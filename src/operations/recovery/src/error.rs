@@ -13,6 +13,20 @@ pub enum RecoveryError {
     /// The surveys do not describe one cluster that can run.
     #[error("{0}")]
     Mismatch(String),
+    /// The newest metadata lacks a log that older metadata has. Only the operator knows why.
+    #[error(
+        "the metadata of node {newest} looks newest, but lacks {log}, which node {other} knows. If \
+         that topic was deleted, add --metadata-of {newest}; if node {newest} was part of a second \
+         quorum, add --metadata-of {other}"
+    )]
+    Disputed {
+        /// The node with the newest metadata.
+        newest: i32,
+        /// A node whose metadata has the log.
+        other: i32,
+        /// The name of the log.
+        log: String,
+    },
     /// The metadata names these nodes, of which the operator has said nothing.
     #[error(
         "these nodes have no survey: {0}. Survey each one whose disks are left, because it may have \

@@ -57,14 +57,11 @@ impl<'a> Source<'a> {
     fn check_undisputed(&self) -> Result<(), RecoveryError> {
         for log in self.logs().filter(|log| !knows(self.image(), log)) {
             if let Some(index) = self.images.iter().position(|image| knows(image, log)) {
-                let newest = self.survey().node;
-                let other = self.surveys[index].node;
-                return mismatch(format!(
-                    "the metadata of node {newest} looks newest, but lacks {}, which node {other} \
-                     knows. If that topic was deleted, add --metadata-of {newest}; if node \
-                     {newest} was part of a second quorum, add --metadata-of {other}",
-                    log.name
-                ));
+                return Err(RecoveryError::Disputed {
+                    newest: self.survey().node,
+                    other: self.surveys[index].node,
+                    log: log.name.to_string(),
+                });
             }
         }
         Ok(())
