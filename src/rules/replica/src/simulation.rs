@@ -61,10 +61,11 @@ struct Simulation {
 impl Simulation {
     fn new(seed: u64, durable_acks: bool) -> Simulation {
         let nodes = Vec::from_iter(NODES.map(|id| Node::new(NodeId(id), durable_acks)));
+        let directories = Vec::from_iter(nodes.iter().map(|node| (node.id, node.directory)));
         let mut simulation = Simulation {
             random: Random(SplitMix64::new(seed)),
             now: Instant(1),
-            controller: Controller::new(&nodes, durable_acks),
+            controller: Controller::new(&directories, durable_acks),
             nodes,
             messages: Vec::new(),
             invariants: Invariants::default(),

@@ -21,7 +21,6 @@ use milena_wire::messages::{
 };
 
 use super::MIN_ISR;
-use super::node::Node;
 use crate::{ActiveBrokers, Alteration, Altered};
 
 const CLUSTER: &str = "AAAAAAAAAAAAAAAAAAAABQ";
@@ -48,7 +47,7 @@ pub(super) struct Controller {
 
 impl Controller {
     /// A cluster in which all nodes are active, and in the ISR of the partition.
-    pub(super) fn new(nodes: &[Node], durable_acks: bool) -> Controller {
+    pub(super) fn new(nodes: &[(NodeId, DirectoryId)], durable_acks: bool) -> Controller {
         let clock = Now {
             monotonic: Instant(1),
             wall: Timestamp(0),
@@ -63,9 +62,9 @@ impl Controller {
             log: Vec::new(),
         };
 
-        for node in nodes {
-            controller.register(node.id, node.directory, false);
-            controller.heartbeat(node.id, controller.metadata.image().next_offset());
+        for &(node, directory) in nodes {
+            controller.register(node, directory, false);
+            controller.heartbeat(node, controller.metadata.image().next_offset());
         }
 
         let topic = CreatableTopic {
