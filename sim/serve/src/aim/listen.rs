@@ -218,11 +218,17 @@ impl Listener<'_> {
                     && !self.transcript.is_full()
                 {
                     let answered = answers.iter().find(|(other, _)| *other == place);
+                    let header = &batch.header;
+                    let sequence = (
+                        header.producer_id,
+                        header.producer_epoch,
+                        header.base_sequence,
+                    );
                     let write = Write {
                         records: records.map_while(Result::ok).collect(),
                         acks: request.acks,
-                        is_idempotent: batch.header.producer_id.get() >= 0,
-                        is_transactional: batch.header.attributes.is_transactional(),
+                        sequence: (header.producer_id.get() >= 0).then_some(sequence),
+                        is_transactional: header.attributes.is_transactional(),
                         leader_epoch: state.leader_epoch,
                         answer: answered.map_or(Answer::Missing, |(_, answer)| *answer),
                     };

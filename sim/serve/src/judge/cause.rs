@@ -7,6 +7,7 @@ use super::{Action, Dialect, Event, Transcript};
 pub(crate) enum Cause {
     WeakAcks,
     LostByCluster,
+    ReusedSequence,
     FailedWrite,
     AbortedWrite,
     UnconfirmedWrite,
@@ -31,10 +32,19 @@ pub(crate) enum Cause {
 }
 
 impl Cause {
+    /// Whether a write with this cause is lost though the program heard of no error.
+    pub fn is_silent_loss(self) -> bool {
+        matches!(
+            self,
+            Cause::WeakAcks | Cause::LostByCluster | Cause::ReusedSequence | Cause::Unknown
+        )
+    }
+
     pub fn name(self) -> &'static str {
         match self {
             Cause::WeakAcks => "weak-acks",
             Cause::LostByCluster => "lost-by-cluster",
+            Cause::ReusedSequence => "reused-sequence",
             Cause::FailedWrite => "failed-write",
             Cause::AbortedWrite => "aborted-write",
             Cause::UnconfirmedWrite => "unconfirmed-write",
@@ -65,6 +75,9 @@ impl Cause {
                 "With acks=1 or acks=0, a write counts as done before a second replica has it."
             }
             Cause::LostByCluster => "No replica that had the record became the next leader.",
+            Cause::ReusedSequence => {
+                "Two batches had the same sequence number, so the broker dropped one as a retry."
+            }
             Cause::FailedWrite => "The write failed, and the program never sent the record again.",
             Cause::AbortedWrite => "Its transaction was aborted, and no later one had the record.",
             Cause::UnconfirmedWrite => {
@@ -126,7 +139,7 @@ impl Cause {
     pub(super) fn cure(self, client: &str, events: &[&Event], transcript: &Transcript) -> String {
         let spelling = transcript.dialect(client).spelling();
         let write = events.iter().find_map(|event| event.write());
-        let is_idempotent = write.is_some_and(|write| write.is_idempotent);
+        let is_idempotent = write.is_some_and(|write| write.sequence.is_some());
         let is_transactional = write.is_some_and(|write| write.is_transactional);
         let commits_outside = is_transactional && !transcript.has_transactional_commits;
         let has_asked_for_end = events
@@ -162,6 +175,11 @@ impl Cause {
             Cause::LostByCluster => "Use three replicas, `min.insync.replicas=2` and \
                                      `unclean.leader.election.enable=false`."
                 .to_owned(),
+            Cause::ReusedSequence => format!(
+                "This is a bug of the client library: upgrade or replace it. Until then, check {} \
+                 before the next send, and use a new producer after an error.",
+                spelling.delivery_result
+            ),
             Cause::FailedWrite if transcript.positions.is_empty() => format!(
                 "Check {}. After an error, {send_again}, or report the failure. Mark a record as \
                  sent only when it is acknowledged.",

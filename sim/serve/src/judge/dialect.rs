@@ -3,8 +3,8 @@
 /// A family of clients with the same settings.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub(crate) enum Dialect {
-    /// Also for unknown clients, whose manuals usually refer to Java's names.
     #[default]
+    Unknown,
     Java,
     Librdkafka,
     KafkaPython,
@@ -55,6 +55,14 @@ impl Dialect {
 
     pub(super) fn spelling(self) -> Spelling {
         match self {
+            // Most manuals refer to Java's settings, but each library has calls of its own.
+            Dialect::Unknown => Spelling {
+                commit: "a commit",
+                on_revoke: "the handler for revoked partitions",
+                delivery_result: "the result of each send",
+                send_offsets: "the call that adds offsets to a transaction",
+                ..Dialect::Java.spelling()
+            },
             Dialect::Java => Spelling {
                 acks_all: "`acks=all`",
                 idempotence: "`enable.idempotence=true`",
@@ -127,7 +135,7 @@ impl Dialect {
             },
             Dialect::KafkaJs => Spelling {
                 acks_all: "`acks: -1`",
-                idempotence: "`idempotent: true` and `maxInFlightRequests: 1`",
+                idempotence: "`idempotent: true` and `maxInFlightRequests: 1`, with one `send()` at a time",
                 read_committed: "`readUncommitted: false`",
                 earliest: "`fromBeginning: true`",
                 no_reset: "`admin.fetchTopicOffsets()` at the start, for the lowest offsets",

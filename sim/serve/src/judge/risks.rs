@@ -23,7 +23,7 @@ pub(crate) fn risks(transcript: &Transcript) -> BTreeSet<(Risk, &str)> {
         let client = event.sender.client.as_str();
         match &event.action {
             Action::Wrote(write) if write.acks != -1 => risks.insert((Risk::WeakAcks, client)),
-            Action::Wrote(write) if !write.is_idempotent => {
+            Action::Wrote(write) if write.sequence.is_none() => {
                 risks.insert((Risk::NoIdempotence, client))
             }
             Action::Fetched {

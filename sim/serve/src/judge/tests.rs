@@ -2,8 +2,8 @@
 
 use milena_batch::Record;
 use milena_types::{
-    ErrorCode, LeaderEpoch, NodeId, Offset, PartitionIndex, Timestamp, TopicId, TopicName,
-    TopicPartition,
+    ErrorCode, LeaderEpoch, NodeId, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence,
+    Timestamp, TopicId, TopicName, TopicPartition,
 };
 
 use super::Answer::{Accepted, Missing, Refused};
@@ -47,7 +47,7 @@ fn wrote(letters: &str, answer: Answer) -> Action {
     Action::Wrote(Write {
         records: records(letters),
         acks: 1,
-        is_idempotent: false,
+        sequence: None,
         is_transactional: false,
         leader_epoch: LeaderEpoch(0),
         answer,
@@ -111,6 +111,27 @@ fn an_acknowledged_record_is_lost_only_if_nothing_else_explains_its_absence() {
     compacted.is_compacted = true;
     compacted.committed.remove(0);
     assert_eq!(judged(&write, compacted), "?");
+}
+
+#[test]
+fn the_cluster_is_blamed_only_for_a_new_sequence_number_and_a_new_leader() {
+    let numbered = |letter, sequence| {
+        let mut action = wrote(letter, Accepted(0));
+        if let Action::Wrote(write) = &mut action {
+            write.acks = -1;
+            write.sequence = Some((ProducerId(1), ProducerEpoch(0), Sequence(sequence)));
+        }
+        action
+    };
+    let after_a = |second, log| judged(&[numbered("a", 0), second], log);
+
+    assert_eq!(after_a(numbered("a", 0), log("a")), "");
+    assert_eq!(after_a(numbered("b", 0), log("a")), "reused-sequence");
+    assert_eq!(after_a(numbered("b", 1), log("a")), "lost-by-cluster");
+
+    let leader = Some((NodeId(1), LeaderEpoch(0)));
+    let same_leader = Log { leader, ..log("a") };
+    assert_eq!(after_a(numbered("b", 1), same_leader), "unknown-cause");
 }
 
 #[test]

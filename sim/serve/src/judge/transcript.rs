@@ -6,7 +6,9 @@ use std::ops::Range;
 use std::time::Duration;
 
 use milena_batch::Record;
-use milena_types::{ErrorCode, LeaderEpoch, NodeId, TopicId, TopicPartition};
+use milena_types::{
+    ErrorCode, LeaderEpoch, NodeId, ProducerEpoch, ProducerId, Sequence, TopicId, TopicPartition,
+};
 
 use super::{Dialect, counted};
 
@@ -89,7 +91,8 @@ pub(crate) enum Action {
 pub(crate) struct Write {
     pub records: Vec<Record>,
     pub acks: i16,
-    pub is_idempotent: bool,
+    /// By this a broker recognises a retry. Only an idempotent producer has it.
+    pub sequence: Option<(ProducerId, ProducerEpoch, Sequence)>,
     pub is_transactional: bool,
     /// The partition's epoch at the time.
     pub leader_epoch: LeaderEpoch,

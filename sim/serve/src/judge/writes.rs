@@ -56,6 +56,17 @@ pub(super) fn judge(evidence: &Evidence, logs: &[Log], judgement: &mut Judgement
             continue;
         };
 
+        if let Some(other) = mistaken_for(last, log, &lives) {
+            let what = format!(
+                "was acknowledged, and {} has {} in its place",
+                log.place.partition,
+                shown(other.record())
+            );
+            let events = [last.event, other.event];
+            judgement.add(last.finding(evidence, Cause::ReusedSequence, &what, &events));
+            continue;
+        }
+
         match fate(evidence, life, last, log) {
             Fate::Written => {}
             Fate::Lost(cause, what) => {
@@ -111,6 +122,28 @@ fn lives<'e>(evidence: &Evidence<'e>, logs: &[Log]) -> HashMap<u64, Life<'e>> {
         }
     }
     lives
+}
+
+/// The write of another record with the same sequence number, if that record is stored at the offset
+/// with which `attempt` was acknowledged.
+fn mistaken_for<'e>(
+    attempt: Attempt,
+    log: &Log,
+    lives: &HashMap<u64, Life<'e>>,
+) -> Option<Attempt<'e>> {
+    let sequence = attempt.write.sequence?;
+    let Answer::Accepted(base @ 0..) = attempt.write.answer else {
+        return None;
+    };
+
+    let offset = base + attempt.index as i64;
+    let stored = record_at(&log.committed, offset).or(record_at(&log.uncommitted, offset))?;
+    if content_of(stored) == content_of(attempt.record()) {
+        return None;
+    }
+
+    let mut others = lives.get(&content_of(stored))?.attempts.iter().copied();
+    others.find(|other| other.event.place == log.place && other.write.sequence == Some(sequence))
 }
 
 /// What became of the `last` attempt. It makes up for any earlier one that was lost.
@@ -180,6 +213,7 @@ fn fate_at(offset: i64, life: &Life, last: Attempt, log: &Log) -> Fate {
     }
 
     let cause = match last.write.acks {
+        _ if has_same_leader => Cause::Unknown,
         -1 => Cause::LostByCluster,
         _ => Cause::WeakAcks,
     };
@@ -208,7 +242,7 @@ fn cause_of_copies<'e>(
 
         // A retry may be answered before the attempt that its client has given up.
         let is_retry = first.sender == second.sender && pair.iter().any(Attempt::has_failed);
-        if has_unknown_copy && is_retry && !pair[0].write.is_idempotent {
+        if has_unknown_copy && is_retry && pair[0].write.sequence.is_none() {
             return Some((Cause::NoIdempotence, vec![first, second]));
         }
 

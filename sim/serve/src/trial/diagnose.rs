@@ -11,12 +11,10 @@ use crate::judge::{Cause, Entry, Event, Finding, Log, Sender, content_of};
 
 /// How many of the harmed results are looked into.
 const EXAMPLES_MAX: usize = 60;
-const LOST_WRITES: [Cause; 4] = [
-    Cause::WeakAcks,
-    Cause::LostByCluster,
-    Cause::FailedWrite,
-    Cause::AbortedWrite,
-];
+
+fn is_lost_write(cause: Cause) -> bool {
+    cause.is_silent_loss() || matches!(cause, Cause::FailedWrite | Cause::AbortedWrite)
+}
 
 pub(super) struct Inquiry<'i> {
     pub input: &'i Input,
@@ -49,7 +47,7 @@ impl<'i> Inquiry<'i> {
                 Cause::Unknown => 4,
                 Cause::DroppedInput => 3,
                 Cause::ChangedResult | Cause::ShortCommit => 2,
-                cause if LOST_WRITES.contains(&cause) => 0,
+                cause if is_lost_write(cause) => 0,
                 _ => 1,
             });
         let (mut finding, example) = best.unwrap_or_else(|| (self.without_origin(breach), None));
@@ -83,8 +81,10 @@ impl<'i> Inquiry<'i> {
         let lost = [item]
             .into_iter()
             .chain(stages)
-            .find_map(|item| self.harmed_write(item, &LOST_WRITES));
-        if let Some((cause @ (Cause::WeakAcks | Cause::LostByCluster), write)) = lost {
+            .find_map(|item| self.harmed_write(item, is_lost_write));
+        if let Some((cause, write)) = lost
+            && cause.is_silent_loss()
+        {
             return Some(self.finding(cause, &[write]));
         }
 
@@ -199,7 +199,8 @@ impl<'i> Inquiry<'i> {
 
     fn why_surplus(&self, item: &Item) -> Option<Finding> {
         let mut events = self.look.writes_of(item);
-        if self.harmed_write(item, &[Cause::NoIdempotence]).is_some() {
+        let is_retry = |cause| cause == Cause::NoIdempotence;
+        if self.harmed_write(item, is_retry).is_some() {
             return Some(self.finding(Cause::NoIdempotence, &events));
         }
         if let Some(aborted) = self.aborted_read() {
@@ -344,8 +345,8 @@ impl<'i> Inquiry<'i> {
         Some((log, ledger.find(|entry| entry.offset() == offset)?))
     }
 
-    /// The last write of `item` that the wire shows to have one of `causes`.
-    fn harmed_write(&self, item: &Item, causes: &[Cause]) -> Option<(Cause, &'i Event)> {
+    /// The last write of `item` for which the wire shows a cause that `is_meant`.
+    fn harmed_write(&self, item: &Item, is_meant: fn(Cause) -> bool) -> Option<(Cause, &'i Event)> {
         let mut attempts = self
             .look
             .sent
@@ -354,7 +355,7 @@ impl<'i> Inquiry<'i> {
             .filter(|sent| sent.item == *item);
         attempts.find_map(|sent| {
             let finding = self.on_the_wire.iter().find(|finding| {
-                causes.contains(&finding.cause)
+                is_meant(finding.cause)
                     && finding.topic == item.source
                     && finding
                         .records

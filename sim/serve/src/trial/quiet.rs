@@ -63,8 +63,8 @@ impl Round {
         }
 
         let finding = match self.refused_result(&baseline, &mut warnings) {
-            None => self
-                .skipped_input(&baseline.look)
+            None => silent_loss(&baseline, &baseline.look)
+                .or(self.skipped_input(&baseline.look))
                 .or(self.unanswered_input(&baseline)?),
             found => found,
         };
@@ -107,8 +107,8 @@ impl Round {
         };
 
         let second = Baseline::new(look, &self.trial.input, first.outputs.clone());
-        let in_second = self
-            .harm_between(first, &second)
+        let in_second = silent_loss(first, &second.look)
+            .or_else(|| self.harm_between(first, &second))
             .map(|finding| self.publish(finding));
         let finding = in_second.or_else(|| {
             let mut finding = self.harm_between(&second, first)?;
@@ -361,6 +361,16 @@ impl Round {
         let passes = self.options().check.is_some() && results.failed_check.is_none();
         Ok(passes.then(|| format!("--check passes {consequence}")))
     }
+}
+
+/// The finding for results that were sent without an error, and are not stored. No comparison of
+/// runs shows them if each run loses the same ones.
+fn silent_loss(baseline: &Baseline, look: &Look) -> Option<Finding> {
+    let mut findings = look.evidence().judge().findings.into_iter();
+    let mut finding = findings
+        .find(|finding| finding.cause.is_silent_loss() && baseline.compares(&finding.topic))?;
+    finding.what += &format!(" ({} in all)", finding.count);
+    Some(finding)
 }
 
 /// A result that occurs twice, though its input does not.

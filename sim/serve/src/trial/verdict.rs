@@ -29,7 +29,10 @@ impl Round {
             return Ok(self.pass(baseline, &look, &difference));
         };
         let what = difference.describe(breach, None);
-        if self.is_quiet.get() {
+
+        // Results that vary are a mistake of the set-up, but a loss needs no fault to be a finding.
+        let is_loss = breach == Breach::Missing && difference.new.is_empty();
+        if self.is_quiet.get() && !is_loss {
             return Err(format!("no fault has struck, and yet {what}"));
         }
 
@@ -45,7 +48,7 @@ impl Round {
         }
 
         let mut inquiry = self.inquiry(baseline, &look, &difference);
-        inquiry.fault = Some(fault);
+        inquiry.fault = (!self.is_quiet.get()).then_some(fault);
         Ok(Verdict::Found(Box::new(
             self.publish(inquiry.explain(breach)),
         )))
