@@ -6,13 +6,16 @@ use milena_sim::fault::{Chance, FAMILIES};
 use milena_sim::plan::companions::service_of;
 use milena_sim::workload::OPERATIONS;
 
+const FLOORS: &str = include_str!("../../floors.toml");
+/// No seed draws this operation.
+const ONLY_BY_HAND: &str = "expect-no-loss";
+
 #[test]
 fn every_operation_has_a_unique_name_and_a_floor() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/floors.toml");
-    let floors = Settings::read(&std::fs::read_to_string(path).unwrap()).unwrap();
+    let floors = Settings::read(FLOORS).unwrap();
 
     let mut names: Vec<&str> = OPERATIONS.iter().map(|operation| operation.name).collect();
-    for name in &names {
+    for name in names.iter().filter(|name| **name != ONLY_BY_HAND) {
         // Some operations are drawn only with their focus, whose section then has the floor.
         let section = match service_of(name) {
             Some(kind) => format!("{kind}.runs-per-1000"),
@@ -41,8 +44,7 @@ fn every_operation_has_a_unique_name_and_a_floor() {
 
 #[test]
 fn every_drill_has_floors() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/floors.toml");
-    let floors = Settings::read(&std::fs::read_to_string(path).unwrap()).unwrap();
+    let floors = Settings::read(FLOORS).unwrap();
 
     for drill in milena_sim_sites::DRILLS {
         let section = format!("{}.runs-per-1000", drill.kind.name);
@@ -55,8 +57,7 @@ fn every_drill_has_floors() {
 
 #[test]
 fn every_family_has_a_floor() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/floors.toml");
-    let floors = Settings::read(&std::fs::read_to_string(path).unwrap()).unwrap();
+    let floors = Settings::read(FLOORS).unwrap();
 
     for family in FAMILIES {
         let section = match family.chance {

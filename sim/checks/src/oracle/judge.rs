@@ -11,6 +11,7 @@ use milena_world::{Node, World};
 
 use super::state::written::Written;
 use super::state::{AUDIT, Audit};
+use super::storage::acknowledged_lost;
 use super::{ORACLES, Oracle, Rule};
 use crate::cluster::{Cluster, CoordinatorAudit};
 use crate::observation::{Observation, Observer, OfCompanion, OfMetadata, Rot, Stall};
@@ -145,6 +146,17 @@ impl Judge {
                 if rules.contains(&rule.id) {
                     rule.observes = &[];
                     state.auditors.retain(|auditor| *auditor != index);
+                }
+            }
+        });
+    }
+
+    /// From now on, no setting of a topic excuses the loss of an acknowledged record.
+    pub(crate) fn expect_no_loss(&self) {
+        self.with(|state| {
+            for (rule, _) in &mut state.oracles {
+                if rule.id == acknowledged_lost::RULE.id {
+                    rule.holds = &Damage::ALL;
                 }
             }
         });

@@ -5,6 +5,7 @@
 mod block_threads;
 pub(crate) mod companion;
 mod connection;
+mod expect_no_loss;
 pub(crate) mod group;
 pub(crate) mod near_limit;
 mod omitted;
@@ -111,6 +112,7 @@ static TABLE: &[&Operation] = &[
     &topic::delete_records::OPERATION,
     &group::disturb_member::OPERATION,
     &connection::drip::OPERATION,
+    &expect_no_loss::OPERATION,
     &group::group_member::OPERATION,
     &group::heartbeats::OPERATION,
     &transaction::late_requests::OPERATION,
