@@ -36,14 +36,14 @@ producer records=600
 reader
 act at_us=500000 client=0 kind=create-topic number=8 partitions=1
 # three nodes serve after about 4 s; then the second one is killed, and is down for 0.3 s
-fault at_us=5000000 kind=kill node=1 down_us=300000
+fault at_us=5000000 kind=kill machine=n2 down_us=300000
 ";
 
 const SYNTAX: &str = "\
 The first line names the version of the format. Every other line is a word and `key=value`
 arguments in any order, without spaces in values. A line that begins with `#` is a comment.
 
-Nodes, disks, clients and topics are counted from 0: `node=1` is `n2`, and `topic=0` is the first
+Nodes, disks, clients and topics are counted from 0: `node=1` is `machine=n2`, and `topic=0` is the first
 `topic` line, `t0`. Times are virtual: `us` and keys that end in `_us` are microseconds, those that
 end in `_ms` milliseconds. `knobs` takes any [broker setting](../reference/settings.md), and `topic` any setting
 of a topic.

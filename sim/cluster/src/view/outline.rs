@@ -4,7 +4,8 @@ use super::text::{LINE_HEADER, short_line};
 use super::{Moment, View};
 
 /// The kinds of events in an outline, the most telling first.
-const KINDS: [&str; 8] = [
+const KINDS: [&str; 9] = [
+    "scenario",
     "heal",
     "fault",
     "ended",

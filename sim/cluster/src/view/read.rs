@@ -12,6 +12,7 @@ use super::frames::Frames;
 use super::layer::{Layer, layer_of};
 use super::{Moment, replica};
 use crate::cluster::journal::{entries_at, segment_path};
+use crate::plan::Machine;
 
 /// Pending writes and syncs by node and path.
 type Files = BTreeMap<(String, String), Vec<usize>>;
@@ -119,7 +120,15 @@ fn connection(moment: &mut Moment) {
 fn fault(moment: &mut Moment) {
     if let Some((kind, rest)) = moment.detail.split_once(' ') {
         moment.subject = kind.to_owned();
-        moment.detail = rest.to_owned();
+        moment.detail = Vec::from_iter(rest.split(' ').map(with_node_name)).join(" ");
+    }
+}
+
+/// `machine=n2` for `node=1`. Plans take both, but all other events know a node only by its name.
+fn with_node_name(argument: &str) -> String {
+    match argument.strip_prefix("node=").map(str::parse) {
+        Some(Ok(index)) => format!("machine={}", Machine::Node(index)),
+        _ => argument.to_owned(),
     }
 }
 
@@ -270,7 +279,10 @@ fn disk_done(
     };
     moment.detail = begin.detail.clone();
 
-    if let Some(error) = failed {
+    if failed.is_some_and(|error| error == std::io::ErrorKind::NotFound.to_string()) {
+        // A node often looks for a file that need not exist.
+        moment.kind = "not-found".to_owned();
+    } else if let Some(error) = failed {
         moment.kind = format!("{}-fails", begin.kind);
         moment.layer = Layer::Disk;
         moment.detail = format!("{error}: {}", begin.detail);

@@ -177,13 +177,15 @@ function layout(room) {
     track(l, 64, C.amber, 'dot', i => node(i) === n && layer(i) === 'log' && ['warn', 'error'].includes(kind(i)), 'log');
     const dead = at('kill', 'power-loss', 'died', 'crash', 'exit', 'abandoned');
     track(l, 26, C.red, 'cross', i => dead(i) || (story(i) && node(i) === n && /^disk-(fault|stall|rot|size|new)/.test(kind(i))), 'story');
-    for (const p of [...parts.values()].filter(p => p.node === n).sort((a, b) => named(a.name, b.name))) {
-      const q = lane(p.name, PART, { node: n, part: p });
-      q.top = p.end.concat(p.durable, p.mark).reduce((m, [, v]) => Math.max(m, v), 1);
-      const about = k => i => node(i) === n && kind(i) === k && subject(i) === p.name;
-      track(q, PART - 6, C.faint, 'tick', i => about('appended')(i) || about('durable')(i), 'replica');
-      track(q, PART - 6, C.blue, 'tick', about('watermark'), 'story');
-    }
+  }
+  // the replicas of a partition are together, and internal topics come last
+  const internal = p => p.name.startsWith('__');
+  for (const p of [...parts.values()].sort((a, b) => internal(a) - internal(b) || named(a.name, b.name) || named(a.node, b.node))) {
+    const q = lane(p.name, PART, { node: p.node, part: p });
+    q.top = p.end.concat(p.durable, p.mark).reduce((m, [, v]) => Math.max(m, v), 1);
+    const about = k => i => node(i) === p.node && kind(i) === k && subject(i) === p.name;
+    track(q, PART - 6, C.faint, 'tick', i => about('appended')(i) || about('durable')(i), 'replica');
+    track(q, PART - 6, C.blue, 'tick', about('watermark'), 'story');
   }
 }
 const laneOf = n => lanes.find(l => l.node === n && (l.client || l.server));
@@ -264,7 +266,7 @@ function gutter() {
   for (const l of lanes) {
     g.strokeStyle = C.line; g.beginPath(); g.moveTo(0, l.y + l.h + .5); g.lineTo(width, l.y + l.h + .5); g.stroke();
     g.fillStyle = l.part ? C.soft : C.ink; g.font = font(12, l.part ? 400 : 600);
-    g.fillText(l.label, l.part ? 30 : 18, l.y + (l.server || l.part ? 17 : l.h / 2 + 4));
+    g.fillText(l.label, 18, l.y + (l.server || l.part ? 17 : l.h / 2 + 4));
     g.font = font(10); g.fillStyle = C.faint;
     if (l.server) {
       if (shown.has('wire')) g.fillText('messages', 62, l.y + 14);
@@ -273,7 +275,7 @@ function gutter() {
       if (shown.has('log')) g.fillText('log', 62, l.y + 67);
     }
     if (l.part) {
-      g.fillText((l.low ?? 0) + ' to ' + (l.high ?? l.top), 30, l.y + 31);
+      g.fillStyle = C.soft; g.fillText(`on ${l.node}, ${l.low ?? 0} to ${l.high ?? l.top}`, 18, l.y + 31);
       if (PART >= 80) [['log end', C.log], ['durable', C.dur], ['high watermark', C.blue]].forEach(([s, c], k) => {
         g.fillStyle = c; g.fillRect(30, l.y + 41 + k * 13, 10, k ? 2 : 8);
         g.fillStyle = C.soft; g.fillText(s, 45, l.y + 46 + k * 13);
@@ -356,10 +358,10 @@ function stroke(points, color, w) {
   }
   g.stroke(); g.lineWidth = 1;
 }
-// the scale of a partition covers the visible part, so that a single record is a step
+// the scale of a partition covers the visible part of all replicas, so that a single record is a step
 function scale(l) {
   let low = Infinity, high = 1;
-  for (const series of [l.part.end, l.part.durable, l.part.mark]) {
+  for (const series of [...parts.values()].filter(p => p.name === l.part.name).flatMap(p => [p.end, p.durable, p.mark])) {
     const last = lower(series.length, j => series[j][0] > to);
     for (let k = Math.max(0, lower(series.length, j => series[j][0] > from) - 1); k < last; k++) {
       if (series[k][1] < 0) continue;
