@@ -10,6 +10,7 @@
 #[cfg(feature = "command-line")]
 mod bench;
 pub mod campaign;
+mod checkout;
 #[cfg(feature = "command-line")]
 pub mod command;
 pub mod guarantees;

@@ -18,8 +18,9 @@ pub fn failure_file(report: &Report, commit: &str) -> Option<String> {
     let kept = report.kept(commit)?;
     let message = broken.message.replace('\n', "\n# ");
     let name = name(report)?;
+    let sim = crate::checkout::program();
     Some(format!(
-        "# {message}\n# cargo sim replay {FAILURES}/{name}\n{kept}"
+        "# {message}\n# {sim} replay {FAILURES}/{name}\n{kept}"
     ))
 }
 

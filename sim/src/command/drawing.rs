@@ -12,7 +12,7 @@ use crate::plan::lifetime::LIFETIME;
 
 #[derive(Args, Clone, Copy)]
 pub(super) struct Drawing {
-    /// The number of nodes of a cluster [default: 1, or what is usual for the focus]
+    /// The number of nodes of a cluster [default: 1 or 3, by the seed or the focus]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: Option<u16>,
     /// The subject of the seeds: groups, transactions, queues, replication, storage, tiering,
@@ -60,8 +60,15 @@ impl FromStr for Subject {
 }
 
 impl Drawing {
-    pub(super) fn nodes(self) -> u16 {
+    /// Whether each seed decides the size of its cluster and its subject.
+    pub(super) fn is_plain(self) -> bool {
+        self.nodes.is_none() && self.focus.is_none()
+    }
+
+    pub(super) fn nodes(self, seed: u64) -> u16 {
         self.nodes.unwrap_or(match self.focus {
+            // Subjects take turns, so with every second seed some would never get three nodes.
+            None if seed.count_ones() % 2 == 1 => 3,
             None | Some(Subject::Lifetime) => 1,
             Some(Subject::Focus(focus)) => focus.usual_nodes(),
             Some(Subject::Drill(_)) => Drill::USUAL_NODES,
@@ -71,7 +78,7 @@ impl Drawing {
     /// Refuses a focus that cannot run, and warns if plain seeds are not those of a full build.
     pub(super) fn check(self) -> Result<(), String> {
         match self.focus {
-            Some(Subject::Focus(focus)) => focus.check(self.nodes()),
+            Some(Subject::Focus(focus)) => focus.check(self.nodes.unwrap_or(focus.usual_nodes())),
             Some(Subject::Drill(_) | Subject::Lifetime) => Ok(()),
             None => {
                 warn_of_missing_subjects();
@@ -82,7 +89,7 @@ impl Drawing {
 
     /// The run of `seed`.
     pub(super) fn request(self, seed: u64) -> Request {
-        let nodes = self.nodes();
+        let nodes = self.nodes(seed);
         let focus = match self.focus {
             None => None,
             Some(Subject::Focus(focus)) => Some(focus),

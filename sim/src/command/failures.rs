@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
+use super::program;
 use crate::campaign::{Report, save_failure};
 use crate::plan::Plan;
 use crate::run::{How, execute};
@@ -51,8 +52,9 @@ pub(super) struct Failures {
 }
 
 fn describe(failed: &Failed) -> String {
+    let sim = program();
     format!(
-        "seed {} broke {}: {}\n  cargo sim replay {}",
+        "seed {} broke {}: {}\n  {sim} replay {}",
         failed.seed,
         failed.rule,
         brief(&failed.message, MESSAGE_CHARS_MAX),
@@ -82,6 +84,7 @@ fn explain(failed: &Failed) -> Option<String> {
     let view = View::of(&outcome.result.trace);
     let explanation = Explanation::of(&view, outcome.result.failure.as_ref()?);
 
+    let sim = program();
     let file = file.display();
     let only = if outcome.counts.passed_over.is_empty() || rule == "panic" {
         String::new()
@@ -89,7 +92,7 @@ fn explain(failed: &Failed) -> Option<String> {
         format!(" --only {rule}")
     };
     Some(format!(
-        "seed {seed} broke {rule}\n{}\n  cargo sim replay {file}{only}\n  cargo sim shrink {file}",
+        "seed {seed} broke {rule}\n{}\n  {sim} replay {file}{only}\n  {sim} shrink {file}",
         explanation.text(&view)
     ))
 }
@@ -165,6 +168,7 @@ impl Failures {
         let mut kinds: Vec<_> = kinds.into_values().collect();
         kinds.sort_by_key(|kind| std::cmp::Reverse(kind.len()));
 
+        let sim = program();
         let mut lines = Vec::new();
         for kind in kinds {
             let Failed {
@@ -181,8 +185,8 @@ impl Failures {
                 "{:>5} times {rule}/{fingerprint}, first by seed {seed}: {message}",
                 kind.len()
             ));
-            lines.push(format!("      cargo sim replay {}", file.display()));
-            lines.push(format!("      cargo sim shrink {}", file.display()));
+            lines.push(format!("      {sim} replay {}", file.display()));
+            lines.push(format!("      {sim} shrink {}", file.display()));
         }
         lines
     }

@@ -16,6 +16,7 @@ mod museum;
 mod mutants;
 mod oracles;
 mod output;
+mod overview;
 mod replay;
 mod run;
 mod scenario;
@@ -24,11 +25,11 @@ mod short_form;
 mod shrink;
 mod test;
 
-use std::path::PathBuf;
 use std::process::{Command as Process, ExitCode};
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
+use crate::checkout::{program, root};
 use crate::draw::Focus;
 
 const EXAMPLES: &str = "\
@@ -37,7 +38,7 @@ Examples:
   cargo sim run --seeds 1000              a thousand seeds, on all cores
   cargo sim run --seeds 1000 --floors     the same, and fail if they reached too little
   cargo sim hunt --for 10m                new seeds, for ten minutes
-  cargo sim replay --seed 42              one seed on one screen
+  cargo sim replay 42                     one seed on one screen
   cargo sim replay target/sim/failures/acknowledged-lost-42.plan --until 3.5s
   cargo sim shrink target/sim/failures/acknowledged-lost-42.plan
                                           a smaller plan with the same failure
@@ -94,7 +95,9 @@ type Problem = Box<dyn std::error::Error>;
 
 /// Runs the command line.
 pub fn main() -> ExitCode {
-    match execute(Cli::parse().command) {
+    let matches = with_own_name(Cli::command()).get_matches();
+    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    match execute(cli.command) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(problem) => {
@@ -102,6 +105,14 @@ pub fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+/// Lets the examples in the help call the program as the user does.
+fn with_own_name(mut command: clap::Command) -> clap::Command {
+    if let Some(examples) = command.get_after_help().map(ToString::to_string) {
+        command = command.after_help(examples.replace("cargo sim", &program()));
+    }
+    command.mut_subcommands(with_own_name)
 }
 
 /// Returns whether everything that the command ran has passed.
@@ -142,15 +153,6 @@ fn expand(seeds: &short_form::Seeds, focus: Focus) -> Result<bool, Problem> {
 
     summary.print();
     Ok(passed)
-}
-
-/// The repository: the nearest folder from here up with `sim/floors.toml`, or this folder.
-fn root() -> PathBuf {
-    let here = std::env::current_dir().unwrap_or_else(|_| PathBuf::from("."));
-    let root = here
-        .ancestors()
-        .find(|folder| folder.join("sim/floors.toml").is_file());
-    root.unwrap_or(&here).to_owned()
 }
 
 /// The number of jobs: as requested, at least one, or the number of cores.

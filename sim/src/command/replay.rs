@@ -5,13 +5,18 @@ use std::io::{BufWriter, Write, stdin, stdout};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use milena_world::RunResult;
 use tracing::Level;
 
 use super::drawing::Drawing;
-use super::{Problem, commit};
+use super::input::{Input, read_text};
+use super::{Problem, commit, program};
 use crate::campaign::{self, Report};
+use crate::observation::Stall;
 use crate::plan::drills::COMPARED;
+use crate::plan_file::SavedPlan;
 use crate::run::{How, Outcome, execute};
+use crate::scenario::{self, Scenario};
 use crate::view::{
     About, Explanation, Filter, LINE_HEADER, Layer, LogLevels, View, browser, line, page, picture,
     step,
@@ -19,16 +24,16 @@ use crate::view::{
 
 const EXAMPLES: &str = "\
 Examples:
-  cargo sim replay --seed 42                                 an outline, or the failure explained
-  cargo sim replay --seed 42 --kind story                    all operations of clients, and faults
-  cargo sim replay --seed 42 --kind wire --node n1 --topic t0-1
-  cargo sim replay --seed 42 --kind all --since 3.2s --until 3.3s
-  cargo sim replay --seed 42 --why 104233                    what led to this event
-  cargo sim replay --seed 42 --step                          one event at a time
-  cargo sim replay --seed 42 --log n1=debug                  with the node's log
-  cargo sim replay --seed 42 --nodes 3                       in a cluster of three nodes
-  cargo sim replay --seed 42 --focus groups                  as in `run --focus groups`
-  cargo sim replay --seed 42 --html run.html                 a page for a browser";
+  cargo sim replay 42                                 an outline, or the failure explained
+  cargo sim replay 42 --kind story                    all operations of clients, and faults
+  cargo sim replay 42 --kind wire --node n1 --topic t0-1
+  cargo sim replay 42 --kind all --since 3.2s --until 3.3s
+  cargo sim replay 42 --why 104233                    what led to this event
+  cargo sim replay 42 --step                          one event at a time
+  cargo sim replay 42 --log n1=debug                  with the node's log
+  cargo sim replay 42 --nodes 3                       in a cluster of three nodes
+  cargo sim replay 42 --focus groups                  as in `run --focus groups`
+  cargo sim replay 42 --html run.html                 a page for a browser";
 
 /// The most events in the outline of a run.
 const OUTLINE_EVENTS_MAX: usize = 30;
@@ -37,8 +42,8 @@ const OUTLINE_EVENTS_MAX: usize = 30;
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(super) struct Replay {
-    /// A saved plan.
-    #[arg(required_unless_present = "seed", conflicts_with_all = ["seed", "nodes", "focus"])]
+    /// A plan, a scenario, or the number of a seed.
+    #[arg(required_unless_present = "seed", conflicts_with = "seed")]
     file: Option<PathBuf>,
     /// Draw the plan of this seed instead.
     #[arg(long)]
@@ -102,23 +107,51 @@ impl Replay {
             || self.log.is_some()
     }
 
+    /// A file whose name is a number comes before the seed with that number.
+    fn source(&self) -> Source<'_> {
+        let Some(file) = &self.file else {
+            return Source::Seed(self.seed.unwrap_or_default());
+        };
+        match file.to_string_lossy().parse() {
+            Ok(seed) if !file.is_file() => Source::Seed(seed),
+            _ => Source::File(file),
+        }
+    }
+
     /// The command that runs the same plan with the same checks.
     fn command(&self) -> String {
-        let mut command = match &self.file {
-            Some(file) => format!("cargo sim replay {}", file.display()),
-            None => format!("cargo sim replay --seed {}", self.seed.unwrap_or_default()),
+        let sim = program();
+        let mut command = match self.source() {
+            Source::File(file) => format!("{sim} replay {}", file.display()),
+            Source::Seed(seed) => {
+                format!("{sim} replay {seed} --nodes {}", self.drawing.nodes(seed))
+            }
         };
         if let Some(focus) = self.drawing.focus {
             command.push_str(&format!(" --focus {}", focus.name()));
-        }
-        if self.drawing.nodes() > 1 || self.drawing.focus.is_some() {
-            command.push_str(&format!(" --nodes {}", self.drawing.nodes()));
         }
         if let Some(rule) = &self.only {
             command.push_str(&format!(" --only {rule}"));
         }
         command
     }
+}
+
+enum Source<'a> {
+    Seed(u64),
+    File(&'a Path),
+}
+
+/// The run of a plan or a scenario.
+struct Replayed<'a> {
+    title: String,
+    /// The plan or the scenario.
+    text: String,
+    result: &'a RunResult,
+    longest_stall: Option<Stall>,
+    /// Lines about the whole run.
+    totals: Vec<String>,
+    has_passed: bool,
 }
 
 /// Where the output stops.
@@ -162,18 +195,28 @@ fn time(text: &str) -> Result<u64, String> {
 pub(super) fn replay(replay: &Replay) -> Result<bool, Problem> {
     super::run::check_rule(replay.only.as_deref())?;
 
-    let (plan, broke) = match (&replay.file, replay.seed) {
-        (Some(file), _) => {
-            let kept = super::shrink::read_kept(file)?;
-            (kept.plan, kept.broke)
-        }
-        (None, seed) => {
-            let request = replay.drawing.request(seed.unwrap_or_default());
-            (request.to_plan()?, None)
+    let file = match replay.source() {
+        Source::File(file) => file,
+        Source::Seed(seed) => {
+            let plan = replay.drawing.request(seed).to_plan()?;
+            return replay_plan(replay, SavedPlan { plan, broke: None });
         }
     };
+    if !replay.drawing.is_plain() {
+        let message = "--nodes and --focus go with a seed, not with a file\n";
+        clap::Error::raw(clap::error::ErrorKind::ArgumentConflict, message).exit();
+    }
+
+    let text = read_text(file)?;
+    match Input::parse(file, &text)? {
+        Input::Plan(saved) => replay_plan(replay, *saved),
+        Input::Scenario(scenario) => replay_scenario(replay, file, text, &scenario),
+    }
+}
+
+fn replay_plan(replay: &Replay, saved: SavedPlan) -> Result<bool, Problem> {
     if replay.plan {
-        check_written(write!(stdout(), "{plan}"))?;
+        check_written(write!(stdout(), "{}", saved.plan))?;
         return Ok(true);
     }
 
@@ -183,39 +226,74 @@ pub(super) fn replay(replay: &Replay) -> Result<bool, Problem> {
         record: true,
         log: Some(Level::TRACE),
     };
-    let outcome = execute(plan, &how);
-    let view = View::of(&outcome.result.trace);
+    let outcome = execute(saved.plan, &how);
+    let replayed = Replayed {
+        title: format!("seed {}", outcome.plan.seed),
+        text: outcome.plan.to_string(),
+        result: &outcome.result,
+        longest_stall: outcome.counts.longest_stall,
+        totals: totals(&outcome),
+        has_passed: outcome.result.failure.is_none(),
+    };
+    present(replay, &replayed)?;
 
-    if let Some(file) = &replay.html {
-        let title = format!("seed {}", outcome.plan.seed);
-        let plan = outcome.plan.to_string();
-        let about = About {
-            stall: outcome.counts.longest_stall,
-            ..About::of(&outcome.result, &view, title, plan, commit())
-        };
-        write_page(
-            &page(&view, &about),
-            file,
-            replay.picture.as_deref(),
-            &replay.look,
-        )?;
-        return Ok(outcome.result.failure.is_none());
-    }
-
-    let mut out = BufWriter::new(stdout().lock());
-    check_written(show(replay, &outcome, &view, &mut out))?;
-
-    if let Some(broke) = broke {
+    if let Some(broke) = saved.broke {
         if let Some(differs) = super::differs(&broke.commit) {
-            check_written(writeln!(out, "# {differs}"))?;
+            say!("# {differs}");
         }
-
         let verdict = campaign::verdict(&broke, &Report::of(&outcome, true));
-        check_written(writeln!(out, "# {verdict}"))?;
+        say!("# {verdict}");
+    }
+    Ok(replayed.has_passed)
+}
+
+fn replay_scenario(
+    replay: &Replay,
+    file: &Path,
+    text: String,
+    scenario: &Scenario,
+) -> Result<bool, Problem> {
+    if scenario.blocks.is_empty() {
+        return Err(format!("{} has no plan and no command", file.display()).into());
+    }
+    if replay.plan || replay.only.is_some() {
+        return Err("--plan and --only do not go with a scenario".into());
     }
 
-    check_written(out.flush())?;
-    Ok(outcome.result.failure.is_none())
+    let played = scenario::play(scenario);
+    let differences = scenario::differences(file, scenario, &played);
+    let replayed = Replayed {
+        title: file.display().to_string(),
+        text,
+        result: &played.result,
+        longest_stall: None,
+        totals: vec![format!("{} commands", played.said.len())],
+        has_passed: differences.is_empty(),
+    };
+    present(replay, &replayed)?;
+
+    for difference in differences {
+        say!("{difference}");
+    }
+    Ok(replayed.has_passed)
+}
+
+/// Shows the run as a page or as text.
+fn present(replay: &Replay, run: &Replayed) -> Result<(), Problem> {
+    let view = View::of(&run.result.trace);
+    let Some(file) = &replay.html else {
+        let mut out = BufWriter::new(stdout().lock());
+        check_written(show(replay, run, &view, &mut out))?;
+        return check_written(out.flush());
+    };
+
+    let title = run.title.clone();
+    let about = About {
+        stall: run.longest_stall,
+        ..About::of(run.result, &view, title, run.text.clone(), commit())
+    };
+    let text = page(&view, &about);
+    write_page(&text, file, replay.picture.as_deref(), &replay.look)
 }
 
 /// A closed pipe is ignored; any other error is returned.
@@ -246,12 +324,7 @@ pub(super) fn write_page(
     Ok(())
 }
 
-fn show(
-    replay: &Replay,
-    outcome: &Outcome,
-    view: &View,
-    out: &mut impl Write,
-) -> std::io::Result<()> {
+fn show(replay: &Replay, run: &Replayed, view: &View, out: &mut impl Write) -> std::io::Result<()> {
     if let Some(wanted) = replay.why {
         return why(view, wanted, out);
     }
@@ -277,10 +350,10 @@ fn show(
     }
 
     if !replay.selects_events() {
-        return one_screen(replay, outcome, view, out);
+        return one_screen(replay, run, view, out);
     }
 
-    write!(out, "{}", comment(&outcome.plan.to_string()))?;
+    write!(out, "{}", comment(&run.text))?;
     writeln!(out, "{LINE_HEADER}")?;
     for moment in view.moments.iter().filter(|moment| filter.takes(moment)) {
         writeln!(out, "{}", line(moment))?;
@@ -290,25 +363,25 @@ fn show(
         writeln!(out, "# this run has no {what}; there are {there_are}")?;
     }
 
-    totals(outcome, out)?;
-    match &outcome.result.failure {
+    write!(out, "{}", comment(&run.totals.join("\n")))?;
+    match &run.result.failure {
         Some(failure) => {
             let explanation = Explanation::of(view, failure).text(view);
             write!(out, "{}", comment(&explanation))
         }
-        None => writeln!(out, "# nothing was broken"),
+        None if run.has_passed => writeln!(out, "# nothing was broken"),
+        None => Ok(()),
     }
 }
 
 /// Prints the explanation of the run's failure, or an outline if there is none.
 fn one_screen(
     replay: &Replay,
-    outcome: &Outcome,
+    run: &Replayed,
     view: &View,
     out: &mut impl Write,
 ) -> std::io::Result<()> {
-    let failure = outcome.result.failure.as_ref();
-    match failure {
+    match &run.result.failure {
         Some(failure) => writeln!(out, "{}", Explanation::of(view, failure).text(view))?,
         None => writeln!(out, "{}", view.outline(OUTLINE_EVENTS_MAX))?,
     }
@@ -319,8 +392,8 @@ fn one_screen(
         "# add --kind story for all operations and faults, --why STEP for the causes of one, \
          --html OUT for a page"
     )?;
-    if failure.is_none() {
-        totals(outcome, out)?;
+    if run.has_passed {
+        write!(out, "{}", comment(&run.totals.join("\n")))?;
         writeln!(out, "# nothing was broken")?;
     }
     Ok(())
@@ -358,38 +431,31 @@ fn last_step(view: &View) -> u64 {
     view.moments.last().map_or(0, |last| last.step)
 }
 
-fn totals(outcome: &Outcome, out: &mut impl Write) -> std::io::Result<()> {
+fn totals(outcome: &Outcome) -> Vec<String> {
     let result = &outcome.result;
     let counts = &outcome.counts;
-
-    writeln!(
-        out,
-        "# {:?} simulated, {} events, hash {:016x}; {} records acknowledged, {} read",
+    let mut lines = vec![format!(
+        "{:?} simulated, {} events, hash {:016x}; {} records acknowledged, {} read",
         result.simulated, result.events, result.hash, counts.acknowledged, counts.read
-    )?;
+    )];
 
     if outcome.plan.drill().is_some() {
-        writeln!(
-            out,
-            "# a drill checks its own records, which are not counted here"
-        )?;
+        lines.push("a drill checks its own records, which are not counted here".to_owned());
     }
     if outcome.plan.is_copied() {
         let compared = counts.did.get(COMPARED).copied().unwrap_or(0);
-        writeln!(
-            out,
-            "# {compared} partitions with records were compared with a copy"
-        )?;
+        lines.push(format!(
+            "{compared} partitions with records were compared with a copy"
+        ));
     }
     if let Some(stall) = counts.longest_stall {
-        writeln!(out, "# longest stall: {stall}")?;
+        lines.push(format!("longest stall: {stall}"));
     }
     if let Some(stall) = counts.least_explained {
-        writeln!(out, "# least explained: {stall}")?;
+        lines.push(format!("least explained: {stall}"));
     }
     for (rule, count) in &counts.passed_over {
-        writeln!(out, "# ignored: {rule}, {count} times")?;
+        lines.push(format!("ignored: {rule}, {count} times"));
     }
-
-    Ok(())
+    lines
 }

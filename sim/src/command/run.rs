@@ -10,8 +10,9 @@ use serde_json::{Value, json};
 use super::drawing::{Drawing, Subject};
 use super::failures::Failures;
 use super::output::ProgressBar;
-use super::{Problem, commit, jobs, root};
+use super::{Problem, commit, jobs, overview, program, root};
 use crate::campaign::{Pool, Report, Request, Settings, Tally, floors, marks};
+use crate::checkout;
 use crate::draw::Focus;
 use crate::scenario::nearest;
 
@@ -28,6 +29,9 @@ const CONTROL_COUNTS: [(&str, &str); 10] = [
     ("aimed", "did: quorum-timing"),
     ("voter_changes", "did: voters: one more"),
 ];
+
+/// The sums for each number of nodes and each focus.
+type BySize = BTreeMap<u16, BTreeMap<Focus, Tally>>;
 
 /// Run seeds
 #[derive(Args)]
@@ -85,6 +89,8 @@ pub(super) fn run_and_watch(run: &Run, watch: &mut dyn FnMut(&Report)) -> Result
         drawing.focus = Some(Subject::Focus(Focus::Metadata));
     }
     drawing.check()?;
+    let has_floors = run.floors || (run.json && checkout::is_present());
+    let floor_settings = has_floors.then(read_floors).transpose()?;
     if run.seeds >= 100 {
         super::output::mention_optimised_build();
     }
@@ -92,7 +98,7 @@ pub(super) fn run_and_watch(run: &Run, watch: &mut dyn FnMut(&Report)) -> Result
     let mut failures = Failures::new(&root(), commit());
     let mut pool = Pool::new(jobs(run.jobs))?;
     let mut tally = Tally::default();
-    let mut by_focus: BTreeMap<Focus, Tally> = BTreeMap::new();
+    let mut by_size = BySize::new();
     let mut results = Vec::new();
     let mut problem = None;
     let progress = ProgressBar::new(run.seeds, "seeds", run.json);
@@ -105,6 +111,7 @@ pub(super) fn run_and_watch(run: &Run, watch: &mut dyn FnMut(&Report)) -> Result
     pool.run(work, |_, report| {
         watch(&report);
         tally.take_in(&report);
+        let by_focus = by_size.entry(drawing.nodes(report.seed)).or_default();
         by_focus.entry(report.focus).or_default().take_in(&report);
         if run.json {
             results.push(result(&report, drawing));
@@ -126,10 +133,9 @@ pub(super) fn run_and_watch(run: &Run, watch: &mut dyn FnMut(&Report)) -> Result
         return Err(format!("a failure cannot be saved: {error}").into());
     }
 
-    let floors = if run.floors || run.json {
-        floors_of(&tally, &by_focus, drawing)?
-    } else {
-        Vec::new()
+    let floors = match floor_settings {
+        Some(settings) => floors_of(&settings, &tally, &by_size, drawing),
+        None => Vec::new(),
     };
     let floors_hold = floors.iter().all(floors::Floor::holds);
 
@@ -146,7 +152,7 @@ pub(super) fn run_and_watch(run: &Run, watch: &mut dyn FnMut(&Report)) -> Result
         }
         print(run, &tally, &failures, &floors, &progress, pool.jobs());
         if run.control {
-            print_control_counts(&tally, drawing.nodes(), failures.len());
+            print_control_counts(&tally, drawing.nodes(run.from), failures.len());
         }
     }
 
@@ -165,29 +171,42 @@ pub(super) fn check_rule(only: Option<&str>) -> Result<(), Problem> {
         Some(rule) => format!("did you mean `{rule}`? "),
         None => String::new(),
     };
-    Err(format!("no oracle is called `{only}`; {meant}`cargo sim oracles` lists them").into())
+    let sim = program();
+    Err(format!("no oracle is called `{only}`; {meant}`{sim} oracles` lists them").into())
+}
+
+fn read_floors() -> Result<Settings, String> {
+    let path = root().join(checkout::FLOORS);
+    let text = fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
+    Settings::read(&text).map_err(|error| format!("{}: {error}", path.display()))
 }
 
 fn floors_of(
+    settings: &Settings,
     all: &Tally,
-    by_focus: &BTreeMap<Focus, Tally>,
+    by_size: &BySize,
     drawing: Drawing,
-) -> Result<Vec<floors::Floor>, Problem> {
-    let path = root().join("sim/floors.toml");
-    let text = fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
-    let settings = Settings::read(&text).map_err(|error| format!("{}: {error}", path.display()))?;
+) -> Vec<floors::Floor> {
+    if let Some(subject @ (Subject::Drill(_) | Subject::Lifetime)) = drawing.focus {
+        return floors::check_sections(settings, all, &format!("{}.", subject.name()));
+    }
 
-    Ok(match drawing.focus {
-        Some(subject @ (Subject::Drill(_) | Subject::Lifetime)) => {
-            floors::check_sections(&settings, all, &format!("{}.", subject.name()))
+    let mut checked = Vec::new();
+    for (&nodes, by_focus) in by_size {
+        for mut floor in floors::check(settings, by_focus, nodes) {
+            if drawing.is_plain() && nodes > 1 {
+                floor.name += &format!(" with {nodes} nodes");
+            }
+            checked.push(floor);
         }
-        _ => floors::check(&settings, by_focus, drawing.nodes()),
-    })
+    }
+    checked
 }
 
 fn result(report: &Report, drawing: Drawing) -> Value {
     json!({
         "seed": report.seed,
+        "nodes": drawing.nodes(report.seed),
         "focus": drawing.focus.map_or(report.focus.name(), Subject::name),
         "hash": format!("{:016x}", report.hash),
         "events": report.events,
@@ -244,13 +263,15 @@ fn print(
         say!("{}", floors::table(floors).trim_end());
     }
 
-    if let Some((ms, longest)) = tally.longest_stall
+    if (run.all || run.floors)
+        && let Some((ms, longest)) = tally.longest_stall
         && let Some(((_, stall), seed)) = &tally.least_explained
     {
         say!("longest stall: {:.3} s in seed {longest}", ms as f64 / 1e3);
         say!("least explained: in seed {seed} {stall}");
     }
 
+    overview::print(tally);
     failures.print();
     let seconds = progress.elapsed().as_secs_f64();
     let failed = failures.len();

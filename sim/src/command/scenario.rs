@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use super::input::read_text;
+use super::input::{Input, read_text};
 use super::{Problem, commit};
 use crate::scenario::{self, Played, Scenario};
 use crate::view::{About, View, page};
@@ -82,8 +82,10 @@ pub(super) fn play(play: &Play) -> Result<bool, Problem> {
 
     for file in files {
         let text = read_text(&file)?;
-        let read =
-            Scenario::read(&text).map_err(|mistake| format!("{}:{mistake}", file.display()))?;
+        let Input::Scenario(read) = Input::parse(&file, &text)? else {
+            let hint = format!("{} replay {}", super::program(), file.display());
+            return Err(format!("this is a plan, not a scenario; `{hint}` runs it").into());
+        };
         if play.docs {
             say!("{}", scenario::docs(&file, &read));
             continue;

@@ -7,7 +7,7 @@ use clap::Args;
 use serde_json::json;
 
 use super::drawing::Drawing;
-use super::input::read_text;
+use super::input::{Input, read_text};
 use super::output::ProgressBar;
 use super::{Problem, commit, jobs};
 use crate::campaign::{DOUBLE_RUN, Pool};
@@ -98,9 +98,10 @@ pub(super) fn shrink(shrink: &Shrink) -> Result<bool, Problem> {
 
 /// Reads a saved plan. The error names the line.
 pub(super) fn read_kept(file: &Path) -> Result<SavedPlan, Problem> {
-    read_text(file)?
-        .parse()
-        .map_err(|error: crate::plan::PlanError| error.in_file(file).into())
+    match Input::parse(file, &read_text(file)?)? {
+        Input::Plan(saved) => Ok(*saved),
+        Input::Scenario(_) => Err(format!("{} is a scenario, not a plan", file.display()).into()),
+    }
 }
 
 /// The number of lines without comments.
@@ -173,5 +174,5 @@ fn print_result(shrink: &Shrink, kept: &SavedPlan, shrunk: &Shrunk, text: &str, 
         .as_ref()
         .map(|rule| format!(" --only {rule}"))
         .unwrap_or_default();
-    say!("  cargo sim replay {}{only}", to.display());
+    say!("  {} replay {}{only}", super::program(), to.display());
 }

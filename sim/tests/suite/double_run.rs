@@ -66,7 +66,7 @@ fn recording_and_logging_change_nothing() {
 fn processes_agree() {
     let child = || {
         let output = Command::new(env!("CARGO_BIN_EXE_sim"))
-            .args(["run", "--seeds", "3", "--from", "11", "--json"])
+            .args(["run", "--nodes=1", "--seeds=3", "--from=11", "--json"])
             .output();
         let output = output.expect("the simulator's binary can be run");
         assert!(
