@@ -227,7 +227,7 @@ impl Listener<'_> {
                     let write = Write {
                         records: records.map_while(Result::ok).collect(),
                         acks: request.acks,
-                        sequence: (header.producer_id.get() >= 0).then_some(sequence),
+                        sequence: header.producer_id.is_idempotent().then_some(sequence),
                         is_transactional: header.attributes.is_transactional(),
                         leader_epoch: state.leader_epoch,
                         answer: answered.map_or(Answer::Missing, |(_, answer)| *answer),

@@ -60,7 +60,7 @@ impl<'a> Source<'a> {
                 return Err(RecoveryError::Disputed {
                     newest: self.survey().node,
                     other: self.surveys[index].node,
-                    log: log.name.to_string(),
+                    log: log.name.clone(),
                 });
             }
         }
