@@ -202,6 +202,8 @@ impl GroupCauses {
                     "nothing can have removed member {id} of group {name}"
                 ))
             }
+            // As in Kafka, a static member whose join causes a downgrade may get no generation.
+            (IllegalGeneration, _) if request.epoch == 0 && !has_one_protocol => Option::None,
             (IllegalGeneration | FencedMemberEpoch | StaleMemberEpoch, _) => {
                 let id = present?;
                 let epoch = request.epoch;

@@ -83,17 +83,28 @@ impl Consumer {
             metadata.server_assignor = before.server_assignor;
         }
 
+        let generation = self.generation();
+        let is_successor =
+            request.member_id.is_empty() && self.static_member(instance_id).is_some();
         let is_changed = self
             .put_member(decision, &member_id, metadata)
             .map_err(|(code, _)| code)?;
         sometimes!("a classic member joined a consumer group");
         self.update_epoch(decision, is_changed);
-        self.update_target(decision, config);
 
-        // The successor of a static member owns nothing yet.
-        let epoch = self.hard.members[&member_id].current.epoch;
-        let owned = Some(if epoch > 0 { owned } else { Default::default() });
-        self.reconcile(decision, &member_id, &Report { epoch, owned }, is_changed);
+        // After a downgrade, the next assignment is the work of the group's leader. The successor
+        // of a static member then stays in epoch 0, and joins again.
+        let is_outdated = self.hard.assignment_epoch < self.hard.epoch;
+        let awaits_leader =
+            is_successor && is_outdated && self.must_downgrade(decision, generation);
+        if !awaits_leader {
+            self.update_target(decision, config);
+
+            // The successor of a static member owns nothing yet.
+            let epoch = self.hard.members[&member_id].current.epoch;
+            let owned = Some(if epoch > 0 { owned } else { Default::default() });
+            self.reconcile(decision, &member_id, &Report { epoch, owned }, is_changed);
+        }
         self.renew(&member_id, now, OWN_SESSION, |member, _| {
             member.rebalance_deadline(now)
         });

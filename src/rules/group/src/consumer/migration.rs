@@ -141,9 +141,11 @@ impl Consumer {
     /// Whether the group must become a classic one in `generation` at the end of this decision.
     pub(crate) fn must_downgrade(&self, decision: &Decision<'_>, generation: i32) -> bool {
         // A classic group has one generation. A member in another epoch could not commit what it has
-        // read, and the record has no place for the partitions that it is revoking.
-        let is_ready =
-            |current: &Current| current.epoch == generation && current.revoking.is_empty();
+        // read, and the record has no place for the partitions that it is revoking. A member in epoch 0
+        // has read nothing.
+        let is_ready = |current: &Current| {
+            current.epoch == 0 || (current.epoch == generation && current.revoking.is_empty())
+        };
 
         let mut members = self.hard.members.values();
         let mut protocols = self.hard.index.protocols.keys();

@@ -252,6 +252,19 @@ fn a_static_member_changes_its_protocol_and_keeps_its_partitions() {
 }
 
 #[test]
+fn a_downgrade_does_not_wait_for_the_successor_of_a_static_member() {
+    let world = &mut world();
+    let (mut old, new) = static_pair();
+    world.step(join("other")).unwrap();
+    world.step(new).unwrap();
+    world.step(full("other", -1, &[])).unwrap();
+
+    assert_eq!(old.join(world).generation_id, 0);
+    assert_eq!(type_and_state(world), ("classic", "PreparingRebalance"));
+    assert_eq!(old.join(world).leader, old.id);
+}
+
+#[test]
 fn without_migration_a_classic_client_does_not_replace_a_static_member() {
     let world = &mut world();
     world.change_cluster(|cluster| {
