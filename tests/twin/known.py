@@ -193,37 +193,6 @@ def _is_assignment_repeated(scene: Scene) -> bool:
     return is_same and scene.kafka[tasks] is None and scene.milena[tasks] is not None
 
 
-def _produce_errors(facts: Facts) -> set[int]:
-    return {error for path, error in facts.items() if re.fullmatch(r"Produce\..*ErrorCode", path) and error}
-
-
-def _earlier_results(scene: Scene) -> list[set[int]]:
-    """The errors of each batch that the producer has sent to the partition since that was created."""
-    results: list[set[int]] = []
-    for step, facts in zip(scene.history.split("; "), scene.earlier, strict=False):
-        if step == "recreate":
-            results.clear()
-        elif _below(facts, "Sender.") == _below(scene.kafka, "Sender."):
-            results.append(_produce_errors(facts))
-    return results
-
-
-def _is_first_batch_after_refused_epoch(scene: Scene) -> bool:
-    """After a refusal for any other reason, a first batch may be overtaken."""
-    results = _earlier_results(scene)
-    return all(results) and results[-1:] == [{Error.INVALID_PRODUCER_EPOCH}]
-
-
-def _has_valid_sequence(scene: Scene) -> bool:
-    """Whether the batch has the next sequence, or is its producer's first and may have any."""
-    return "sequence=" not in scene.history.rpartition(";")[2] or all(_earlier_results(scene))
-
-
-def _follows_refused_transactional_batch(scene: Scene) -> bool:
-    steps = zip(scene.history.split("; "), scene.earlier, strict=False)
-    return any(_produce_errors(facts) for step, facts in steps if not re.search("outside|plain|append", step))
-
-
 def _offsets_in_batches(scene: Scene) -> set[int]:
     """The offsets in Milena's batches for the partition that differs."""
     records = scene.path.rpartition(".")[0] + ".Records"
@@ -387,35 +356,6 @@ LISTED = [
         "a batch of a transaction is accepted if it has the next sequence",
         r"Produce.*ErrorCode: kafka 45, milena 0 at offset [1-9]",
         after=r"(sequence=|epoch=|resend|order=|unannounced).*;(?![^;]*sequence=)[^;]*$",
-        parts=True,
-    ),
-    Known(
-        "a refused batch of a transaction does not affect",
-        r"^produce Produce.*ErrorCode: kafka 45, milena (48|0 at offset)",
-        after=r"outside=true$",
-        only_if=lambda scene: _follows_refused_transactional_batch(scene) and _has_valid_sequence(scene),
-        parts=True,
-    ),
-    Known(
-        "a refused batch of a transaction does not affect",
-        r"Produce.*ErrorCode: kafka 45, milena 0 at offset",
-        after=r"(sequence=|epoch=|resend|unannounced).*;(?![^;]*sequence=)[^;]*outside=true$",
-        parts=True,
-    ),
-    Known(
-        "a batch that is refused for its epoch",
-        r"^produce Produce.*ErrorCode: kafka 45, milena 0",
-        after=r"(recreate.*producer=old|producer=old[^;]*sequence=)[^;]*$",
-        only_if=_is_first_batch_after_refused_epoch,
-        parts=True,
-    ),
-    Known(
-        "a batch that is refused for its epoch",
-        r"^produce Produce.*ErrorCode: kafka 0, milena 45",
-        # The first sequence is above 0 on purpose, or since the earlier batches went with their topic.
-        after=r"produce producer=old.*; produce (?!producer=(old|plain))[^;]*sequence=(gap|back|last)[^;]*$"
-        r"|recreate.*produce producer=old.*; produce(?! producer=(old|plain|other))[^;]*$",
-        only_if=_is_first_batch_after_refused_epoch,
         parts=True,
     ),
     Known(

@@ -75,8 +75,6 @@ def produce(
     first = {"next": due, "gap": due + 1, "back": due - 1, "zero": 0, "last": -1}[sequence] % 2**31
     sent = produce_request(client, dialect("Produce", producer, age), sender, at, times, first)
     actor.sent.append(sent)
-    # Some listed deviations depend on the earlier batches of this producer in this partition.
-    client.notebook.note("Sender", {"Id": _transactional_id(client, producer), "At": at})
     if errors(client.send(sent)):
         return
 

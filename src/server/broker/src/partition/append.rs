@@ -21,7 +21,7 @@ use crate::partition::Partition;
 use crate::partition::copying::check_duplicate;
 use crate::partition::refused::Refused;
 use crate::partition::traffic::Count;
-use crate::partition::verifications::Verification;
+use crate::partition::verifications::{TransactionalBatch, Verification};
 
 /// How many partitions of one request or response are appended to together. Each write is handed to
 /// another thread, and writes that come together share the cost of waking it.
@@ -180,17 +180,17 @@ impl Partition {
                     None => None,
                 };
 
+                let transactional = TransactionalBatch::of(&batches[0].header);
                 let appended = log.append(batches, leader_epoch, now).await;
                 if appended.is_ok()
                     && let Some(owner) = new_owner
                 {
                     memory.charge(owner);
                 }
-                if appended.is_ok()
-                    && let Some(verification) = verification
+                if appended.as_ref().is_ok_and(|appended| !appended.duplicate)
+                    && let Some(batch) = transactional
                 {
-                    // The transaction is open in the log now.
-                    self.verifications.with(|all| all.end(&verification)).await;
+                    self.end_verification(&batch);
                 }
                 appended
             }

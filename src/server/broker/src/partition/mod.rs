@@ -10,6 +10,7 @@ pub(crate) mod counters;
 pub(crate) mod deletion;
 mod deposition;
 pub(crate) mod fetcher_link;
+mod first_sequence;
 pub(crate) mod flush;
 pub(crate) mod follower_cache;
 pub(crate) mod metadata_changes;

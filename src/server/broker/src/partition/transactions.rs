@@ -41,10 +41,12 @@ impl TransactionalBatch {
 
 impl Partition {
     /// Begins to verify the transaction of `batch`. `None` if it is open here already, so that
-    /// nothing must be verified.
+    /// nothing must be verified. `begins_at_zero`: whether the client has a new epoch, and so new
+    /// sequences, for each transaction.
     pub(crate) async fn begin_verification(
         &self,
         batch: &TransactionalBatch,
+        begins_at_zero: bool,
     ) -> Result<Option<Verification>, ErrorCode> {
         let writer = self.writer_of_leader().await?;
         let log = writer.as_ref().ok_or(ErrorCode::NotLeaderOrFollower)?;
@@ -62,9 +64,12 @@ impl Partition {
 
         let now = self.runtime.clock.now();
         self.verifications
-            .with(|all| all.begin(batch, leader_epoch, now))
+            .with(|all| {
+                let verification = all.begin(batch, leader_epoch, now)?;
+                all.note_sequence(batch, begins_at_zero, leader_epoch);
+                Ok(Some(verification))
+            })
             .await
-            .map(Some)
     }
 
     /// Takes the transaction coordinator's answer to a verification.
@@ -82,34 +87,67 @@ impl Partition {
         leader_epoch: LeaderEpoch,
     ) -> Result<(), Refused> {
         for batch in batches {
-            let Some(batch) = TransactionalBatch::of(&batch.header) else {
-                continue;
-            };
-            if is_open(log, &batch) {
-                continue;
-            }
-            if is_fenced(log, &batch) {
-                // producers recover from this error, but not from INVALID_TXN_STATE
-                return Err(ErrorCode::InvalidProducerEpoch.into());
+            if let Some(batch) = TransactionalBatch::of(&batch.header) {
+                if is_open(log, &batch) {
+                    continue;
+                }
+                if is_fenced(log, &batch) {
+                    // producers recover from this error, but not from INVALID_TXN_STATE
+                    return Err(ErrorCode::InvalidProducerEpoch.into());
+                }
+
+                let verdict = self
+                    .verifications
+                    .with_now(|all| all.check(verification, &batch, leader_epoch));
+                if verdict == Err(ErrorCode::InvalidTxnState) {
+                    sometimes!("a batch came after the end of its transaction");
+                    return Err(Refused::because(
+                        ErrorCode::InvalidTxnState,
+                        NOT_IN_TRANSACTION,
+                    ));
+                }
+                verdict?;
             }
 
-            let verdict = self
-                .verifications
-                .with_now(|all| all.check(verification, &batch, leader_epoch));
-            match verdict {
-                Ok(()) => {}
-                // The earlier batch that the verification waits for may be a late copy of one that
-                // is in the log, and will never be appended. The log checks the sequence itself.
-                Err(ErrorCode::OutOfOrderSequenceNumber) if knows_sequence(log, &batch) => {}
-                Err(code @ ErrorCode::InvalidTxnState) => {
-                    sometimes!("a batch came after the end of its transaction");
-                    return Err(Refused::because(code, NOT_IN_TRANSACTION));
-                }
-                Err(code) => return Err(code.into()),
+            if self.overtakes(log, &batch.header, leader_epoch) {
+                return Err(ErrorCode::OutOfOrderSequenceNumber.into());
             }
         }
 
         Ok(())
+    }
+
+    /// Whether an earlier batch of the same producer has begun a verification, and is still awaited.
+    fn overtakes(&self, log: &Log, header: &BatchHeader, leader_epoch: LeaderEpoch) -> bool {
+        let id = header.producer_id;
+        if !id.is_idempotent() {
+            return false;
+        }
+
+        let known = log.producers().get(id);
+        let highest = self
+            .verifications
+            .with_now(|all| all.highest_sequence(id, known.is_some(), leader_epoch));
+        if highest.is_none_or(|highest| header.base_sequence <= highest) {
+            return false;
+        }
+        let Some(known) = known else {
+            return true;
+        };
+
+        // The awaited batch may be a late copy of one in the log, and must not stop a transaction.
+        // The log checks that sequence itself, and also answers for retries and other epochs.
+        let is_next = header.producer_epoch == known.epoch()
+            && known
+                .batches()
+                .last()
+                .is_some_and(|last| last.last_sequence.plus(1) == header.base_sequence);
+        is_next && !header.attributes.is_transactional()
+    }
+
+    /// Notes that `batch` is in the log, so that its transaction needs no more verification.
+    pub(super) fn end_verification(&self, batch: &TransactionalBatch) {
+        self.verifications.with_now(|all| all.end(batch));
     }
 
     /// Begins to verify a transaction that commits offsets in this partition of
@@ -142,11 +180,10 @@ impl Partition {
     pub(crate) fn with_verified<R>(
         &self,
         verification: &Verification,
-        batch: &TransactionalBatch,
         commit: impl FnOnce() -> R,
     ) -> Result<R, ErrorCode> {
         self.verifications.with_now(|all| {
-            all.check_current(verification, batch)?;
+            all.check_current(verification)?;
             all.confirm(verification);
             Ok(commit())
         })
@@ -278,14 +315,6 @@ fn is_open(log: &Log, batch: &TransactionalBatch) -> bool {
     let producer = log.producers().get(batch.producer_id);
     producer
         .is_some_and(|known| known.epoch() == batch.epoch && known.transaction_start().is_some())
-}
-
-/// Whether the log knows which sequence comes next in the epoch of a batch.
-fn knows_sequence(log: &Log, batch: &TransactionalBatch) -> bool {
-    let producer = log.producers().get(batch.producer_id);
-    producer.is_some_and(|known| {
-        known.epoch() == batch.epoch && known.last_sequence() != Sequence::NONE
-    })
 }
 
 /// Whether the log has a newer epoch of the batch's producer.

@@ -14,6 +14,8 @@ use std::time::Duration;
 use milena_log::producers::NewMarker;
 use milena_types::{ErrorCode, Instant, LeaderEpoch, ProducerEpoch, ProducerId, Sequence};
 
+use crate::partition::first_sequence::FirstSequence;
+
 /// How long a verification is kept after the last batch of its producer. It takes a few requests,
 /// each with a timeout.
 const RETENTION: Duration = Duration::from_secs(300);
@@ -51,8 +53,6 @@ struct Pending {
     number: u64,
     /// How many requests have joined it, without those whose producer the coordinator denied.
     requests: u64,
-    /// The lowest sequence that the producer sent. Later batches must not be appended before it.
-    lowest_sequence: Sequence,
     /// Whether the coordinator has confirmed that the partition belongs to the transaction. Only
     /// used for offsets.
     is_confirmed: bool,
@@ -64,6 +64,8 @@ struct Pending {
 #[derive(Default)]
 pub(crate) struct Verifications {
     pending: BTreeMap<(ProducerId, ProducerEpoch), Pending>,
+    /// Each holds only in its leader epoch, since another leader may append the awaited batch.
+    first_sequences: BTreeMap<ProducerId, (LeaderEpoch, FirstSequence)>,
     next: u64,
 }
 
@@ -90,11 +92,7 @@ impl Verifications {
             return Err(ErrorCode::NotEnoughReplicas);
         }
 
-        let &TransactionalBatch {
-            producer_id,
-            epoch,
-            first_sequence,
-        } = batch;
+        let (producer_id, epoch) = producer;
 
         // The offsets of a confirmed epoch may still be on their way into the log.
         let mut later = self
@@ -113,7 +111,6 @@ impl Verifications {
         let number = match known {
             Some(known) => {
                 known.requests += 1;
-                known.lowest_sequence = known.lowest_sequence.min(first_sequence);
                 known.until = until;
                 known.number
             }
@@ -123,7 +120,6 @@ impl Verifications {
                     leader_epoch,
                     number: self.next,
                     requests: 1,
-                    lowest_sequence: first_sequence,
                     is_confirmed: false,
                     until,
                 };
@@ -138,6 +134,39 @@ impl Verifications {
             leader_epoch,
             number,
         })
+    }
+
+    /// Notes the sequence of a batch whose verification has begun.
+    pub(crate) fn note_sequence(
+        &mut self,
+        batch: &TransactionalBatch,
+        begins_at_zero: bool,
+        leader_epoch: LeaderEpoch,
+    ) {
+        if self.first_sequences.len() > PENDING_MAX {
+            self.first_sequences
+                .retain(|id, _| has_producer(&self.pending, *id));
+        }
+
+        match self.first_sequences.get_mut(&batch.producer_id) {
+            Some((noted_in, first)) if *noted_in == leader_epoch => first.note(batch),
+            _ => {
+                let first = FirstSequence::new(batch, begins_at_zero);
+                self.first_sequences
+                    .insert(batch.producer_id, (leader_epoch, first));
+            }
+        }
+    }
+
+    /// See [`FirstSequence::highest_allowed`]. `None` if no batch of the producer is awaited.
+    pub(crate) fn highest_sequence(
+        &self,
+        id: ProducerId,
+        is_known: bool,
+        leader_epoch: LeaderEpoch,
+    ) -> Option<Sequence> {
+        let (noted_in, first) = self.first_sequences.get(&id)?;
+        (*noted_in == leader_epoch).then(|| first.highest_allowed(is_known))
     }
 
     /// Checks whether `verification` permits to append `batch` in `leader_epoch`.
@@ -155,26 +184,14 @@ impl Verifications {
             // the marker may have come to another leader meanwhile
             return Err(ErrorCode::NotLeaderOrFollower);
         }
-        self.check_current(verification, batch)
+        self.check_current(verification)
     }
 
-    /// Checks that no marker ended the verification, and that no earlier batch is missing.
-    pub(crate) fn check_current(
-        &self,
-        verification: &Verification,
-        batch: &TransactionalBatch,
-    ) -> Result<(), ErrorCode> {
-        let pending = self
-            .pending
-            .get(&verification.producer())
-            .filter(|pending| pending.number == verification.number);
-
-        match pending {
-            None => Err(ErrorCode::InvalidTxnState),
-            Some(pending) if batch.first_sequence > pending.lowest_sequence => {
-                Err(ErrorCode::OutOfOrderSequenceNumber)
-            }
-            Some(_) => Ok(()),
+    /// Checks that no marker ended the verification.
+    pub(crate) fn check_current(&self, verification: &Verification) -> Result<(), ErrorCode> {
+        match self.pending.get(&verification.producer()) {
+            Some(pending) if pending.number == verification.number => Ok(()),
+            _ => Err(ErrorCode::InvalidTxnState),
         }
     }
 
@@ -195,8 +212,8 @@ impl Verifications {
     }
 
     /// Notes that the coordinator has answered a request with `code`. If it knows no such producer,
-    /// the verification ends, unless other requests share it. Otherwise the batch's sequence still
-    /// counts, as in Kafka: the batch may come again, and later ones must not overtake it.
+    /// the verification ends, unless other requests share it. The batch's sequence still counts, as
+    /// in Kafka, unless its producer id is made up.
     pub(crate) fn note_answer(&mut self, verification: &Verification, code: ErrorCode) {
         use ErrorCode::{InvalidProducerEpoch, InvalidProducerIdMapping, ProducerFenced};
 
@@ -214,6 +231,11 @@ impl Verifications {
                 self.pending.remove(&verification.producer());
             }
         }
+
+        let id = verification.producer_id;
+        if code == InvalidProducerIdMapping && !has_producer(&self.pending, id) {
+            self.first_sequences.remove(&id);
+        }
     }
 
     /// Ends the verification of the transaction that a marker ends. If that raises the epoch, a
@@ -224,12 +246,18 @@ impl Verifications {
         if !new.raises_epoch {
             self.pending.remove(&(new.producer_id, new.epoch));
         }
+
+        let first = self.first_sequences.get(&new.producer_id);
+        if first.is_some_and(|(_, first)| !first.follows(new)) {
+            self.first_sequences.remove(&new.producer_id);
+        }
     }
 
-    /// Ends a verification whose transaction is now open in the partition.
-    pub(crate) fn end(&mut self, verification: &Verification) {
-        self.end_before(verification.producer_id, verification.epoch);
-        self.pending.remove(&verification.producer());
+    /// Ends the verification of a batch that was appended, so that its transaction is open.
+    pub(crate) fn end(&mut self, batch: &TransactionalBatch) {
+        self.end_before(batch.producer_id, batch.epoch);
+        self.pending.remove(&(batch.producer_id, batch.epoch));
+        self.first_sequences.remove(&batch.producer_id);
     }
 
     fn end_before(&mut self, id: ProducerId, epoch: ProducerEpoch) {
@@ -238,6 +266,11 @@ impl Verifications {
             self.pending.remove(&producer);
         }
     }
+}
+
+fn has_producer(pending: &BTreeMap<(ProducerId, ProducerEpoch), Pending>, id: ProducerId) -> bool {
+    let all_epochs = (id, ProducerEpoch(i16::MIN))..=(id, ProducerEpoch(i16::MAX));
+    pending.range(all_epochs).next().is_some()
 }
 
 #[cfg(test)]
@@ -266,7 +299,7 @@ mod tests {
 
         let early = all.begin(&first, EPOCH, NOW).unwrap();
         assert_eq!(all.check(Some(&early), &first, EPOCH), Ok(()));
-        all.end(&early);
+        all.end(&first);
         assert_eq!(
             all.check(Some(&early), &first, EPOCH),
             Err(ErrorCode::InvalidTxnState)
@@ -321,17 +354,19 @@ mod tests {
     #[test]
     fn the_first_batch_of_a_producer_is_appended_first() {
         let mut all = Verifications::default();
-        let verification = all.begin(&batch(1, 0, 0), EPOCH, NOW).unwrap();
-        assert_eq!(all.begin(&batch(1, 0, 5), EPOCH, NOW), Ok(verification));
-        let out_of_order = Err(ErrorCode::OutOfOrderSequenceNumber);
-        assert_eq!(
-            all.check(Some(&verification), &batch(1, 0, 5), EPOCH),
-            out_of_order
-        );
-        assert_eq!(
-            all.check(Some(&verification), &batch(1, 0, 0), EPOCH),
-            Ok(())
-        );
+        let id = ProducerId(1);
+        for (epoch, sequence, highest) in [(1, 5, 5), (1, 3, 3), (1, 4, 3), (0, 0, 3), (2, 7, 7)] {
+            all.note_sequence(&batch(1, epoch, sequence), false, EPOCH);
+            assert_eq!(
+                all.highest_sequence(id, false, EPOCH),
+                Some(Sequence(highest))
+            );
+        }
+        assert_eq!(all.highest_sequence(id, false, LeaderEpoch(6)), None);
+
+        all.end(&batch(1, 2, 7));
+        all.note_sequence(&batch(1, 3, 5), true, EPOCH);
+        assert_eq!(all.highest_sequence(id, false, EPOCH), Some(Sequence(0)));
     }
 
     #[test]
@@ -361,6 +396,11 @@ mod tests {
         let denied = all.begin(&first, EPOCH, NOW).unwrap();
         all.note_answer(&denied, ErrorCode::ProducerFenced);
         assert_eq!(all.count(NOW), 0);
+
+        let made_up = all.begin(&first, EPOCH, NOW).unwrap();
+        all.note_sequence(&first, true, EPOCH);
+        all.note_answer(&made_up, ErrorCode::InvalidProducerIdMapping);
+        assert!(all.first_sequences.is_empty());
 
         let real = all.begin(&first, EPOCH, NOW).unwrap();
         let denied = all.begin(&first, EPOCH, NOW).unwrap();

@@ -155,7 +155,7 @@ async fn verify_and_send(
     let request = with_user(request, access);
 
     // the marker of the transaction is sent to the coordinator under the same lock
-    match partition.with_verified(&verification, &batch, || coordinator.call(request)) {
+    match partition.with_verified(&verification, || coordinator.call(request)) {
         // the marker that came first has raised the epoch
         Err(ErrorCode::InvalidTxnState) if version >= ADDS_PARTITION_SINCE => {
             Err(ErrorCode::InvalidProducerEpoch)

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use milena_batch::BatchHeader;
 use milena_probe::sometimes;
 use milena_security::acl::{Access, Operation, ResourceType};
-use milena_types::{ErrorCode, ProducerEpoch, ProducerId, Sequence};
+use milena_types::{ErrorCode, ProducerEpoch, ProducerId};
 use milena_wire::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
@@ -104,7 +104,7 @@ pub(super) async fn verify(
         }
 
         for (position, data) in topic.partition_data.iter().enumerate() {
-            let Some(mut batch) = transactional_batch(data) else {
+            let Some(batch) = transactional_batch(data) else {
                 continue;
             };
             let Ok((partition, _)) = snapshot.partition_of(known, data.index) else {
@@ -122,13 +122,8 @@ pub(super) async fn verify(
                 continue;
             }
 
-            // Each transaction of these clients has a new epoch, and so begins with sequence 0. The
-            // verification waits for that batch even if this broker never saw it (KAFKA-18202).
-            if version >= ADDS_PARTITIONS_SINCE {
-                batch.first_sequence = Sequence(0);
-            }
-
-            match partition.begin_verification(&batch).await {
+            let begins_at_zero = version >= ADDS_PARTITIONS_SINCE;
+            match partition.begin_verification(&batch, begins_at_zero).await {
                 // The transaction is open in this partition already.
                 Ok(None) => {}
                 Ok(Some(verification)) => begun.push(PendingVerification {
