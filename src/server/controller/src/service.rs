@@ -466,6 +466,9 @@ impl Service for Served {
         let is_decided = Decision::KEYS.contains(&key) || key == ApiKey::Envelope;
         let call = if is_decided {
             Call::pipelined(reply)
+        } else if key == ApiKey::Fetch {
+            // Kafka's metrics count the replicas of the metadata log as followers.
+            Call::barrier(reply).also_named("FetchFollower")
         } else {
             Call::barrier(reply)
         };
