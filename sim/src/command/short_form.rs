@@ -9,97 +9,75 @@ use tracing::Level;
 use crate::campaign::{Report, Tally};
 use crate::draw::Focus;
 
-/// The counts in the last line: the focus that has one, its name there, and its name in the tally.
-/// Rows with the same name are added up.
-const COUNTS: &[(Focus, &str, &str)] = {
-    use Focus::*;
-    &[
-        (Registry, "registered", "did: schemas: registered"),
-        (Registry, "deleted", "did: schemas: deleted"),
-        (Registry, "stale reads", "did: schemas: read too early"),
-        (Registry, "unanswered", "did: a companion did not answer"),
-        (Registry, "registry starts", "did: a companion started"),
-        (Connect, "changes", "did: connectors: changed"),
-        (Connect, "numbers", "did: connectors: wrote a number"),
-        (
-            Connect,
-            "repeated by plain",
-            "did: connectors: repeated a number",
-        ),
-        (Connect, "unanswered", "did: a companion did not answer"),
-        (Connect, "worker starts", "did: a companion started"),
-        (Streams, "records", "did: streams: sent a record"),
-        (Streams, "commits", "did: streams: committed"),
-        (Streams, "aborts", "did: streams: aborted"),
-        (Streams, "restored", "did: streams: restored"),
-        (
-            Streams,
-            "seconds with state on disk",
-            "did: streams: seconds with state on disk",
-        ),
-        (Streams, "starts", "did: a companion started"),
-        (Security, "changes", "did: create-acl"),
-        (Security, "changes", "did: delete-acls"),
-        (Security, "changes", "did: set-password"),
-        (Security, "changes", "did: delete-user"),
-        (Security, "changes", "did: set-quota"),
-        (Security, "logins", "did: user: logged in"),
-        (
-            Security,
-            "logins refused",
-            "did: user: refused with a wrong password",
-        ),
-        (
-            Security,
-            "logins refused",
-            "did: user: refused with an old password",
-        ),
-        (
-            Security,
-            "logins refused",
-            "did: user: refused after its deletion",
-        ),
-        (
-            Security,
-            "old passwords refused",
-            "did: user: refused with an old password",
-        ),
-        (
-            Security,
-            "deleted users refused",
-            "did: user: refused after its deletion",
-        ),
-        (Security, "denied", "did: user: denied"),
-        (Security, "denied", "did: user: denied at a controller"),
-        (
-            Security,
-            "denied",
-            "did: user: denied what would harm others",
-        ),
-        (Security, "requests held back", "looks: security-mute"),
-        (
-            Security,
-            "revoked on an open connection",
-            "did: user: revoked on an open connection",
-        ),
-        (
-            Security,
-            "answers during a change",
-            "did: user: answered during a change",
-        ),
-        (
-            Security,
-            "produce throttled",
-            "did: user: produce throttled",
-        ),
-        (Security, "fetches withheld", "did: user: fetch withheld"),
-        (
-            Security,
-            "oversized fetches served",
-            "did: user: fetch above its quota served",
-        ),
-    ]
-};
+/// The counts in the last line, each with its name there and in the tally. Rows with the same name
+/// are added up.
+fn counts_of(focus: Focus) -> &'static [(&'static str, &'static str)] {
+    match focus {
+        Focus::Registry => &[
+            ("registered", "did: schemas: registered"),
+            ("deleted", "did: schemas: deleted"),
+            ("stale reads", "did: schemas: read too early"),
+            ("unanswered", "did: a companion did not answer"),
+            ("registry starts", "did: a companion started"),
+        ],
+        Focus::Connect => &[
+            ("changes", "did: connectors: changed"),
+            ("numbers", "did: connectors: wrote a number"),
+            ("repeated by plain", "did: connectors: repeated a number"),
+            ("unanswered", "did: a companion did not answer"),
+            ("worker starts", "did: a companion started"),
+        ],
+        Focus::Streams => &[
+            ("records", "did: streams: sent a record"),
+            ("commits", "did: streams: committed"),
+            ("aborts", "did: streams: aborted"),
+            ("restored", "did: streams: restored"),
+            (
+                "seconds with state on disk",
+                "did: streams: seconds with state on disk",
+            ),
+            ("starts", "did: a companion started"),
+        ],
+        Focus::Security => &[
+            ("changes", "did: create-acl"),
+            ("changes", "did: delete-acls"),
+            ("changes", "did: set-password"),
+            ("changes", "did: delete-user"),
+            ("changes", "did: set-quota"),
+            ("logins", "did: user: logged in"),
+            ("logins refused", "did: user: refused with a wrong password"),
+            ("logins refused", "did: user: refused with an old password"),
+            ("logins refused", "did: user: refused after its deletion"),
+            (
+                "old passwords refused",
+                "did: user: refused with an old password",
+            ),
+            (
+                "deleted users refused",
+                "did: user: refused after its deletion",
+            ),
+            ("denied", "did: user: denied"),
+            ("denied", "did: user: denied at a controller"),
+            ("denied", "did: user: denied what would harm others"),
+            ("requests held back", "looks: security-mute"),
+            (
+                "revoked on an open connection",
+                "did: user: revoked on an open connection",
+            ),
+            (
+                "answers during a change",
+                "did: user: answered during a change",
+            ),
+            ("produce throttled", "did: user: produce throttled"),
+            ("fetches withheld", "did: user: fetch withheld"),
+            (
+                "oversized fetches served",
+                "did: user: fetch above its quota served",
+            ),
+        ],
+        _ => &[],
+    }
+}
 
 #[derive(Args)]
 pub(super) struct Seeds {
@@ -164,10 +142,8 @@ impl Summary {
 
         let sum = |name| self.tally.get(name).0;
         let mut counts = BTreeMap::from([("broker faults", sum("faults of nodes"))]);
-        for (focus, name, in_tally) in COUNTS {
-            if *focus == self.focus {
-                *counts.entry(name).or_default() += sum(in_tally);
-            }
+        for (name, in_tally) in counts_of(self.focus) {
+            *counts.entry(name).or_default() += sum(in_tally);
         }
 
         let failed = self.failures.len();

@@ -42,7 +42,7 @@ struct Verb {
     act: for<'a> fn(&'a mut ScenarioCluster, &'a Command) -> Acting<'a>,
 }
 
-/// The command `world`, which also has the defaults for all other commands.
+/// The command `world` without its key, and the defaults for all other commands.
 const BASE: Verb = Verb {
     name: "world",
     takes: "seed=N",
@@ -50,9 +50,15 @@ const BASE: Verb = Verb {
     words: &[],
     least: 0,
     repeats: false,
-    keys: &[("seed", Form::Number)],
+    keys: &[],
     properties: false,
     act: |_, _| Box::pin(async { Ok(String::new()) }),
+};
+/// The defaults for a command whose word is a name, such as that of a node.
+const WITH_NAME: Verb = Verb {
+    words: &[Form::Any],
+    least: 1,
+    ..BASE
 };
 const SHOWN: &[&str] = &[
     "log",
@@ -84,75 +90,60 @@ const ASSIGNORS: &[&str] = &[
 ];
 
 const VERBS: &[Verb] = &[
-    BASE,
+    Verb {
+        keys: &[("seed", Form::Number)],
+        ..BASE
+    },
     Verb {
         name: "start",
         takes: "NODE… [some.property=VALUE…]",
         what: "start nodes and wait until they serve; those of the first `start` are controllers too",
-        words: &[Form::Any],
-        least: 1,
         repeats: true,
-        keys: &[],
         properties: true,
         act: |s, c| Box::pin(nodes::start(s, c)),
+        ..WITH_NAME
     },
     Verb {
         name: "stop",
         takes: "NODE",
         what: "stop it cleanly, as SIGTERM does",
-        words: &[Form::Any],
-        least: 1,
-        keys: &[],
         act: |s, c| Box::pin(nodes::stop(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "crash",
         takes: "NODE [losing=unsynced|torn|nothing]",
         what: "kill a node or an application; with `losing` the node's power fails as well",
-        words: &[Form::Any],
-        least: 1,
         keys: &[("losing", Form::OneOf(&["unsynced", "torn", "nothing"]))],
         act: |s, c| Box::pin(nodes::crash(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "restart",
         takes: "NODE [some.property=VALUE…]",
         what: "start it again after a stop or crash",
-        words: &[Form::Any],
-        least: 1,
-        keys: &[],
         properties: true,
         act: |s, c| Box::pin(nodes::restart(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "pause",
         takes: "NODE",
         what: "pause its process (SIGSTOP)",
-        words: &[Form::Any],
-        least: 1,
-        keys: &[],
         act: |s, c| Box::pin(nodes::pause(s, c, true)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "resume",
         takes: "NODE",
         what: "continue its process (SIGCONT)",
-        words: &[Form::Any],
-        least: 1,
-        keys: &[],
         act: |s, c| Box::pin(nodes::pause(s, c, false)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "create-topic",
         takes: "TOPIC [partitions=N] [replicas=N] [on=NODE,…] [client=C] [some.config=VALUE…]",
         what: "CreateTopics; with `on`, these nodes have the replicas and lead in turn",
-        words: &[Form::Any],
-        least: 1,
         keys: &[
             ("partitions", Form::UpTo(1_000)),
             ("replicas", Form::UpTo(9)),
@@ -161,17 +152,15 @@ const VERBS: &[Verb] = &[
         ],
         properties: true,
         act: |s, c| Box::pin(clients::create_topic(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "delete-topic",
         takes: "TOPIC [client=C]",
         what: "DeleteTopics",
-        words: &[Form::Any],
-        least: 1,
         keys: &[("client", Form::Any)],
         act: |s, c| Box::pin(clients::delete_topic(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "delete-records",
@@ -220,12 +209,9 @@ const VERBS: &[Verb] = &[
         name: "await",
         takes: "NAME…",
         what: "wait for records that were sent with as=NAME",
-        words: &[Form::Any],
-        least: 1,
         repeats: true,
-        keys: &[],
         act: |s, c| Box::pin(clients::wait(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "fetch",
@@ -291,32 +277,25 @@ const VERBS: &[Verb] = &[
         name: "poll",
         takes: "MEMBER… [for=3s]",
         what: "let this time pass, and show what the members have got since their last poll",
-        words: &[Form::Any],
-        least: 1,
         repeats: true,
         keys: &[("for", Form::Span)],
         act: |s, c| Box::pin(groups::poll(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "leave",
         takes: "MEMBER",
         what: "close a member, which leaves its group",
-        words: &[Form::Any],
-        least: 1,
-        keys: &[],
         act: |s, c| Box::pin(applications::order(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "begin",
         takes: "PRODUCER [id=ID] [timeout=60s]",
         what: "begin a transaction; a new producer first takes over its transactional id",
-        words: &[Form::Any],
-        least: 1,
         keys: &[("id", Form::Any), ("timeout", Form::Span)],
         act: |s, c| Box::pin(transactions::begin(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "consume",
@@ -335,7 +314,6 @@ const VERBS: &[Verb] = &[
         words: &[Form::Any, Form::Partition, Form::Any],
         least: 3,
         repeats: true,
-        keys: &[],
         act: |s, c| Box::pin(applications::order(s, c)),
         ..BASE
     },
@@ -343,21 +321,15 @@ const VERBS: &[Verb] = &[
         name: "commit",
         takes: "MEMBER|PRODUCER",
         what: "commit the offsets of all that a member has got, or a producer's transaction",
-        words: &[Form::Any],
-        least: 1,
-        keys: &[],
         act: |s, c| Box::pin(applications::order(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "abort",
         takes: "PRODUCER",
         what: "abort its transaction",
-        words: &[Form::Any],
-        least: 1,
-        keys: &[],
         act: |s, c| Box::pin(applications::order(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "expect",
@@ -385,17 +357,13 @@ const VERBS: &[Verb] = &[
         name: "isolate",
         takes: "NODE",
         what: "block the links between a node or an application and all other nodes",
-        words: &[Form::Any],
-        least: 1,
-        keys: &[],
         act: |s, c| Box::pin(faults::isolate(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "heal",
         takes: "",
         what: "repair all links",
-        keys: &[],
         act: |s, c| Box::pin(faults::heal(s, c)),
         ..BASE
     },
@@ -415,7 +383,6 @@ const VERBS: &[Verb] = &[
         what: "reset their connections",
         words: &[Form::Any, Form::Any],
         least: 2,
-        keys: &[],
         act: |s, c| Box::pin(faults::reset(s, c)),
         ..BASE
     },
@@ -423,18 +390,14 @@ const VERBS: &[Verb] = &[
         name: "slow-fsync",
         takes: "NODE by=SPAN [disk=0]",
         what: "make each fsync slower by this time",
-        words: &[Form::Any],
-        least: 1,
         keys: &[("by", Form::Span), ("disk", Form::UpTo(7))],
         act: |s, c| Box::pin(faults::slow_disk(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "slow-disk",
         takes: "NODE op=sync|write|read|… by=SPAN [under=PATH] [disk=0]",
         what: "make each such operation of a disk slower by this time",
-        words: &[Form::Any],
-        least: 1,
         keys: &[
             ("op", Form::OneOf(Op::WORDS)),
             ("by", Form::Span),
@@ -442,34 +405,28 @@ const VERBS: &[Verb] = &[
             ("disk", Form::UpTo(7)),
         ],
         act: |s, c| Box::pin(faults::slow_disk(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "stall-disk",
         takes: "NODE [disk=0]",
         what: "let no operation of the disk end until `mend-disk`",
-        words: &[Form::Any],
-        least: 1,
         keys: &[("disk", Form::UpTo(7))],
         act: |s, c| Box::pin(faults::stall_disk(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "disk-full",
         takes: "NODE [free=N] [disk=0]",
         what: "leave this many free bytes on the disk [default: 0]",
-        words: &[Form::Any],
-        least: 1,
         keys: &[("free", Form::Number), ("disk", Form::UpTo(7))],
         act: |s, c| Box::pin(faults::disk_full(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "eio",
         takes: "NODE op=sync|write|read|… [times=1] [under=PATH] [disk=0]",
         what: "let operations of a disk fail with EIO; `disk` is the index of the log directory",
-        words: &[Form::Any],
-        least: 1,
         keys: &[
             ("op", Form::OneOf(Op::WORDS)),
             ("times", Form::UpTo(1_000)),
@@ -477,37 +434,31 @@ const VERBS: &[Verb] = &[
             ("disk", Form::UpTo(7)),
         ],
         act: |s, c| Box::pin(faults::eio(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "unmount",
         takes: "NODE [disk=0]",
         what: "unmount the disk, so that the next start finds an empty directory",
-        words: &[Form::Any],
-        least: 1,
         keys: &[("disk", Form::UpTo(7))],
         act: |s, c| Box::pin(faults::unmount(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "mend-disk",
         takes: "NODE [disk=0]",
         what: "mount the disk and remove its faults and limits; past effects stay",
-        words: &[Form::Any],
-        least: 1,
         keys: &[("disk", Form::UpTo(7))],
         act: |s, c| Box::pin(faults::mend_disk(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "jump-clock",
         takes: "NODE by=SPAN [back=no]",
         what: "move its wall clock",
-        words: &[Form::Any],
-        least: 1,
         keys: &[("by", Form::Span), ("back", Form::OneOf(&["yes", "no"]))],
         act: |s, c| Box::pin(faults::jump_clock(s, c)),
-        ..BASE
+        ..WITH_NAME
     },
     Verb {
         name: "tick",
@@ -515,7 +466,6 @@ const VERBS: &[Verb] = &[
         what: "let this time pass",
         words: &[Form::Span],
         least: 1,
-        keys: &[],
         act: |s, c| Box::pin(nodes::tick(s, c)),
         ..BASE
     },
@@ -523,7 +473,6 @@ const VERBS: &[Verb] = &[
         name: "stabilise",
         takes: "",
         what: "wait until all running nodes serve and every record has a result",
-        keys: &[],
         act: |s, c| Box::pin(nodes::stabilise(s, c)),
         ..BASE
     },

@@ -6,9 +6,10 @@ use milena_client::{
     Client, ClientConfig, ConfigChange, Configured, NewTopic, Producer, ProducerConfig,
     ProducerRecord, TopicName,
 };
-use milena_config::{ServerConfig, parse_properties};
 use milena_runtime::Runtime;
-use milena_world::{DiskControl, Node, World, double_run, start};
+use milena_world::{DiskControl, Node, World, double_run};
+
+use crate::support::boot_broker;
 
 const LIMIT: Duration = Duration::from_secs(600);
 /// Long enough for several rounds of each task.
@@ -187,20 +188,12 @@ async fn boot(world: &World, directories: &str) -> (Node, Node) {
          remote.log.manager.task.retry.backoff.max.ms=1000
          rlmm.config.remote.log.metadata.topic.num.partitions=1"
     );
-    let settings = parse_properties(&properties, "the test").unwrap();
-    let (config, _) = ServerConfig::new(settings).unwrap();
 
     let node = world.node("n1");
     for disk in directories.split(',').chain(["metadata"]) {
         node.disk(disk);
     }
-    node.boot(start(move |runtime: Runtime| {
-        let config = config.clone();
-        async move {
-            let node = milena_node::Node::start(&runtime, config).await.unwrap();
-            panic!("the node failed: {}", node.failed().await);
-        }
-    }));
+    boot_broker(&node, &properties);
 
     let client = world.node("c");
     client.boot_idle();

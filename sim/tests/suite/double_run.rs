@@ -43,12 +43,7 @@ fn two_runs_of_a_cluster_under_faults_are_equal() {
 #[test]
 fn recording_and_logging_change_nothing() {
     let plain = execute(draw(5), &How::default());
-    let how = How {
-        record: true,
-        log: Some(tracing::Level::TRACE),
-        ..How::default()
-    };
-    let recorded = execute(draw(5), &how);
+    let (recorded, _) = crate::support::recorded(draw(5));
     assert_eq!(
         (plain.result.hash, plain.result.events),
         (recorded.result.hash, recorded.result.events)

@@ -1,12 +1,13 @@
 //! A failure is explained on one screen, by the events that broke its rule.
 
-use std::process::Command;
 use std::time::Duration;
 
 use milena_sim::run::{How, execute};
 use milena_sim::scenario::{Scenario, play};
 use milena_sim::view::{Explanation, Moment, View};
 use milena_world::Failure;
+
+use crate::support::sim;
 
 /// A plan that fails without a bug: no record fits into a batch.
 pub const FAILING_PLAN: &str = "\
@@ -72,15 +73,9 @@ fn a_duplicate_is_explained_by_both_writes() {
 fn replay_shows_the_promise_the_refusal_and_its_own_command() {
     let file = std::env::temp_dir().join(format!("milena-explain-{}.plan", std::process::id()));
     std::fs::write(&file, FAILING_PLAN).unwrap();
-    let output = Command::new(env!("CARGO_BIN_EXE_sim"))
-        .arg("replay")
-        .arg(&file)
-        .output()
-        .unwrap();
+    let text = sim(&["replay", file.to_str().unwrap()], 1);
     std::fs::remove_file(&file).unwrap();
 
-    let text = String::from_utf8(output.stdout).unwrap();
-    assert_eq!(output.status.code(), Some(1), "{text}");
     assert!(text.starts_with("promised: Once all faults are"), "{text}");
     assert!(text.lines().count() <= SCREEN_LINES, "{text}");
 

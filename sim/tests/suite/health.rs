@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use milena_client::{Client, ClientConfig, NewTopic};
-use milena_config::{ServerConfig, parse_properties};
 use milena_http::{HttpClient, Method};
 use milena_runtime::Runtime;
-use milena_world::{Node, World, double_run, start};
+use milena_world::{Node, World, double_run};
+
+use crate::support::boot_broker;
 
 const LIMIT: Duration = Duration::from_secs(600);
 /// Prometheus' default for a scrape.
@@ -71,20 +72,11 @@ async fn boot(world: &World) -> (Node, Node) {
          log.dirs=data\nmetadata.log.dir=metadata\n\
          listeners=PLAINTEXT://n1:9092,CONTROLLER://n1:9093\n\
          advertised.listeners=PLAINTEXT://n1:9092\nhttp.listeners=metrics://n1:9404\n";
-    let settings = parse_properties(properties, "the test").unwrap();
-    let (config, _) = ServerConfig::new(settings).unwrap();
 
     let node = world.node("n1");
     node.disk("data");
     node.disk("metadata");
-    node.boot(start(move |runtime: Runtime| {
-        let config = config.clone();
-        async move {
-            let node = milena_node::Node::start(&runtime, config).await.unwrap();
-            let reason = node.failed().await;
-            panic!("the node failed: {reason}");
-        }
-    }));
+    boot_broker(&node, properties);
 
     let client = world.node("c");
     client.boot_idle();

@@ -1,27 +1,10 @@
 //! What `sim --help` and the help of each command say.
 
-use std::process::Command;
-
-/// The help of the command with these words, on a terminal of a fixed width and without colours.
-fn help(words: &[&str]) -> String {
-    let mut sim = Command::new(env!("CARGO_BIN_EXE_sim"));
-    sim.args(words)
-        .arg("--help")
-        .env("COLUMNS", "100")
-        .env("NO_COLOR", "1");
-
-    let output = sim.output().expect("the simulator's binary can be run");
-    assert!(
-        output.status.success(),
-        "{}",
-        String::from_utf8_lossy(&output.stderr)
-    );
-    String::from_utf8(output.stdout).expect("help is text")
-}
+use crate::support::sim;
 
 #[test]
 fn the_help_of_every_command() {
-    let overview = help(&[]);
+    let overview = sim(&["--help"], 0);
     insta::assert_snapshot!("sim", overview);
 
     // The overview lists the commands, so a new one cannot go without a snapshot.
@@ -32,6 +15,6 @@ fn the_help_of_every_command() {
         .lines()
         .map(|line| line.split_whitespace().next().unwrap_or_default());
     for name in names.take_while(|name| *name != "help") {
-        insta::assert_snapshot!(name, help(&[name]));
+        insta::assert_snapshot!(name, sim(&[name, "--help"], 0));
     }
 }

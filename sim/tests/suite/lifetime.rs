@@ -1,18 +1,13 @@
 //! Lifetimes are drawn, read and run like other plans.
 
-use std::process::Command;
-
 use milena_sim::plan::Plan;
+
+use crate::support::sim;
 
 #[test]
 fn a_drawn_lifetime_passes() {
-    let output = Command::new(env!("CARGO_BIN_EXE_sim"))
-        .args("run --focus lifetime --from 5 --seeds 1 --all".split(' '))
-        .output()
-        .unwrap();
-
-    let text = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success(), "{text}");
+    let arguments = ["run", "--focus=lifetime", "--from=5", "--seeds=1", "--all"];
+    let text = sim(&arguments, 0);
     assert!(text.contains("lifetime: something piled up"), "{text}");
     assert!(text.contains("lifetime: something expired"), "{text}");
 }

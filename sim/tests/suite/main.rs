@@ -25,6 +25,7 @@ mod serve;
 mod serve_rules;
 #[cfg(feature = "streams")]
 mod streams;
+mod support;
 mod telemetry;
 mod tutorial;
 mod view;

@@ -2,24 +2,10 @@
 //! same causes of an event as the simulator. Skipped if there is no Chromium in the path.
 
 use milena_sim::draw::draw;
-use milena_sim::plan::Plan;
-use milena_sim::run::{How, Outcome, execute};
 use milena_sim::view::{About, View, browser, dump, page};
 
 use crate::explain::FAILING_PLAN;
-
-fn recorded(plan: Plan) -> (Outcome, View) {
-    let outcome = execute(
-        plan,
-        &How {
-            record: true,
-            log: Some(tracing::Level::TRACE),
-            only: None,
-        },
-    );
-    let view = View::of(&outcome.result.trace);
-    (outcome, view)
-}
+use crate::support::recorded;
 
 fn page_of(seed: u64) -> (View, String) {
     let (outcome, view) = recorded(draw(seed));

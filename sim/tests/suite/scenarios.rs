@@ -2,10 +2,11 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use milena_sim::scenario::{Scenario, differences, play, play_with};
 use milena_world::{DiskEffect, DiskFault, DiskOp, Ratio, World};
+
+use crate::support::sim;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
@@ -158,15 +159,9 @@ fn a_scenario_may_lose_records_on_purpose() {
 fn an_invalid_scenario_is_rejected_before_it_runs() {
     let file = std::env::temp_dir().join(format!("milena-scenario-{}.txt", std::process::id()));
     fs::write(&file, "start n1\n\nfetc quotes-0\n").unwrap();
-    let output = Command::new(env!("CARGO_BIN_EXE_sim"))
-        .arg("scenario")
-        .arg(&file)
-        .output()
-        .unwrap();
-    let reported = String::from_utf8(output.stderr).unwrap();
+    let reported = sim(&["scenario", file.to_str().unwrap()], 1);
     assert!(
-        !output.status.success()
-            && reported.contains(".txt:3: `fetc quotes-0`: unknown command; did you mean `fetch`?"),
+        reported.contains(".txt:3: `fetc quotes-0`: unknown command; did you mean `fetch`?"),
         "{reported}"
     );
     let _ = fs::remove_file(&file);
@@ -174,12 +169,7 @@ fn an_invalid_scenario_is_rejected_before_it_runs() {
 
 #[test]
 fn scenarios_are_printed_as_chapters() {
-    let output = Command::new(env!("CARGO_BIN_EXE_sim"))
-        .args(["scenario", "--docs", "scenarios/tour"])
-        .current_dir(root())
-        .output()
-        .unwrap();
-    let made = String::from_utf8(output.stdout).unwrap();
+    let made = sim(&["scenario", "--docs", "scenarios/tour"], 0);
     assert!(made.contains("\n# 8. Replication\n"), "{made}");
     assert!(made.contains("```text\nstart n1\n----\n"), "{made}");
 }

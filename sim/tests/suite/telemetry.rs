@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use milena_config::{ServerConfig, parse_properties};
 use milena_http::{HttpClient, Method};
 use milena_metadata::ConfigResource;
 use milena_rpc::RpcClient;
@@ -17,7 +16,9 @@ use milena_wire::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
 use milena_wire::messages::push_telemetry_request::PushTelemetryRequest;
-use milena_world::{Node, World, double_run, start};
+use milena_world::{Node, World, double_run};
+
+use crate::support::boot_broker;
 
 const LIMIT: Duration = Duration::from_secs(600);
 /// Time for a start, which after a crash waits for the old session to end.
@@ -118,17 +119,8 @@ fn boot(node: &Node) {
          listeners=PLAINTEXT://n1:9092,CONTROLLER://n1:9093\n\
          advertised.listeners=PLAINTEXT://n1:9092\nhttp.listeners=metrics://n1:9404\n\
          milena.log.journal.bytes=65536\n";
-    let settings = parse_properties(properties, "the test").unwrap();
-    let (config, _) = ServerConfig::new(settings).unwrap();
 
-    node.boot(start(move |runtime: Runtime| {
-        let config = config.clone();
-        async move {
-            let node = milena_node::Node::start(&runtime, config).await.unwrap();
-            let reason = node.failed().await;
-            panic!("the node failed: {reason}");
-        }
-    }));
+    boot_broker(node, properties);
 }
 
 async fn connect(runtime: &Runtime) -> RpcClient {

@@ -5,21 +5,10 @@ use std::process::{Command, Stdio};
 
 use milena_sim::draw::{Focus, draw, draw_focused};
 use milena_sim::plan::{Args, Fault, Plan};
-use milena_sim::run::{How, Outcome, execute};
-use milena_sim::view::{Filter, Layer, View, step};
+use milena_sim::run::{How, execute};
+use milena_sim::view::{Filter, Layer, step};
 
-fn watched(plan: Plan) -> (Outcome, View) {
-    let outcome = execute(
-        plan,
-        &How {
-            record: true,
-            log: Some(tracing::Level::TRACE),
-            only: None,
-        },
-    );
-    let view = View::of(&outcome.result.trace);
-    (outcome, view)
-}
+use crate::support::{recorded, sim};
 
 /// The plan of `seed` with these faults only, since new families change what is drawn. It has no
 /// focus, since most subjects send only a few records.
@@ -34,7 +23,7 @@ fn with_faults(seed: u64, faults: Vec<Fault>) -> Plan {
 fn recording_does_not_change_a_run() {
     for seed in [3, 42] {
         let plain = execute(draw(seed), &How::default()).result;
-        let (watched, view) = watched(draw(seed));
+        let (watched, view) = recorded(draw(seed));
         assert_eq!(
             (plain.hash, plain.events, plain.polls),
             (
@@ -59,7 +48,7 @@ fn recording_does_not_change_a_run() {
 
 #[test]
 fn causes_come_before_their_effects() {
-    let (_, view) = watched(draw(3));
+    let (_, view) = recorded(draw(3));
     for (index, moment) in view.moments.iter().enumerate() {
         assert!(
             moment.causes.iter().all(|cause| *cause < index),
@@ -77,7 +66,7 @@ fn an_acknowledgement_leads_back_to_the_send() {
         // Only brokers with a queue allow so short a session.
         *knobs = std::mem::take(knobs).without("group.share.session.timeout.ms");
     }
-    let (_, view) = watched(plan);
+    let (_, view) = recorded(plan);
 
     let acknowledged =
         (0..view.moments.len()).filter(|at| view.moments[*at].kind == "acknowledged");
@@ -127,7 +116,7 @@ fn an_acknowledgement_leads_back_to_the_send() {
 fn a_failed_sync_is_shown_between_its_fault_and_the_nodes_log() {
     let args = Args::new().with("op", "sync").with("times", 1);
     let fault = Fault::new(1_000_000, "failed-sync", args);
-    let (_, view) = watched(with_faults(42, vec![fault]));
+    let (_, view) = recorded(with_faults(42, vec![fault]));
     let failed = view
         .moments
         .iter()
@@ -149,7 +138,7 @@ fn a_failed_sync_is_shown_between_its_fault_and_the_nodes_log() {
 
 #[test]
 fn steps_go_in_both_directions() {
-    let (_, view) = watched(draw(3));
+    let (_, view) = recorded(draw(3));
     let mut out = Vec::new();
     step(
         &view,
@@ -167,21 +156,8 @@ fn steps_go_in_both_directions() {
 
 #[test]
 fn the_command_filters_and_rejects_invalid_options() {
-    let run = |args: &[&str]| {
-        let output = Command::new(env!("CARGO_BIN_EXE_sim"))
-            .arg("replay")
-            .args(args)
-            .output()
-            .unwrap();
-        (
-            output.status.success(),
-            String::from_utf8(output.stdout).unwrap() + &String::from_utf8(output.stderr).unwrap(),
-        )
-    };
-    let (good, text) = run(&[
-        "--seed", "3", "--until", "200ms", "--node", "n1", "--kind", "disk",
-    ]);
-    assert!(good, "{text}");
+    let filtered = ["replay", "3", "--until=200ms", "--node=n1", "--kind=disk"];
+    let text = sim(&filtered, 0);
 
     let lines: Vec<&str> = text
         .lines()
@@ -198,8 +174,8 @@ fn the_command_filters_and_rejects_invalid_options() {
         (["--since", "3"], "write 3.5s, 20ms or 700us"),
         (["--log", "n1=loud"], "`loud` is not a level"),
     ] {
-        let (good, text) = run(&["--seed", "3", args[0], args[1]]);
-        assert!(!good && text.contains(problem), "{text}");
+        let text = sim(&["replay", "3", args[0], args[1]], 2);
+        assert!(text.contains(problem), "{text}");
     }
 }
 

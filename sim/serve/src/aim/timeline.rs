@@ -177,7 +177,7 @@ fn add_finding(finding: &Finding, start: Duration, moments: &mut Vec<Moment>) {
         moments.push(moment(at, step.actor.as_str().into(), EVIDENCE, &step.text));
     }
 
-    let text = format!("{}: {}", finding.cause.name(), finding.what);
+    let text = format!("{}: {}", finding.cause.word(), finding.what);
     moments.push(moment(at, "world".into(), "failure", &text));
 }
 

@@ -1,34 +1,37 @@
 //! The causes of findings, and their cures.
 
+use milena_sim_cluster::plan::typed::words;
+
 use super::{Action, Dialect, Event, Transcript};
 
-/// Why records were harmed.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Cause {
-    WeakAcks,
-    LostByCluster,
-    ReusedSequence,
-    FailedWrite,
-    AbortedWrite,
-    UnconfirmedWrite,
-    EarlyCommit,
-    CommitAtShutdown,
-    DroppedAtRebalance,
-    DroppedAtError,
-    DroppedInput,
-    IgnoredRedelivery,
-    ResetToLatest,
-    SkippedInput,
-    BehindRetention,
-    NoIdempotence,
-    ResentWrite,
-    RepeatedWork,
-    ShortCommit,
-    ChangedResult,
-    ReorderedRetry,
-    ReorderedWork,
-    AbortedRead,
-    Unknown,
+words! {
+    /// Why records were harmed.
+    Cause {
+        WeakAcks = "weak-acks",
+        LostByCluster = "lost-by-cluster",
+        ReusedSequence = "reused-sequence",
+        FailedWrite = "failed-write",
+        AbortedWrite = "aborted-write",
+        UnconfirmedWrite = "unconfirmed-write",
+        EarlyCommit = "early-commit",
+        CommitAtShutdown = "commit-at-shutdown",
+        DroppedAtRebalance = "dropped-at-rebalance",
+        DroppedAtError = "dropped-at-error",
+        DroppedInput = "dropped-input",
+        IgnoredRedelivery = "ignored-redelivery",
+        ResetToLatest = "reset-to-latest",
+        SkippedInput = "skipped-input",
+        BehindRetention = "behind-retention",
+        NoIdempotence = "no-idempotence",
+        ResentWrite = "resent-write",
+        RepeatedWork = "repeated-work",
+        ShortCommit = "short-commit",
+        ChangedResult = "changed-result",
+        ReorderedRetry = "reordered-retry",
+        ReorderedWork = "reordered-work",
+        AbortedRead = "aborted-read",
+        Unknown = "unknown-cause",
+    }
 }
 
 impl Cause {
@@ -38,35 +41,6 @@ impl Cause {
             self,
             Cause::WeakAcks | Cause::LostByCluster | Cause::ReusedSequence | Cause::Unknown
         )
-    }
-
-    pub fn name(self) -> &'static str {
-        match self {
-            Cause::WeakAcks => "weak-acks",
-            Cause::LostByCluster => "lost-by-cluster",
-            Cause::ReusedSequence => "reused-sequence",
-            Cause::FailedWrite => "failed-write",
-            Cause::AbortedWrite => "aborted-write",
-            Cause::UnconfirmedWrite => "unconfirmed-write",
-            Cause::EarlyCommit => "early-commit",
-            Cause::CommitAtShutdown => "commit-at-shutdown",
-            Cause::DroppedAtRebalance => "dropped-at-rebalance",
-            Cause::DroppedAtError => "dropped-at-error",
-            Cause::DroppedInput => "dropped-input",
-            Cause::IgnoredRedelivery => "ignored-redelivery",
-            Cause::ResetToLatest => "reset-to-latest",
-            Cause::SkippedInput => "skipped-input",
-            Cause::BehindRetention => "behind-retention",
-            Cause::NoIdempotence => "no-idempotence",
-            Cause::ResentWrite => "resent-write",
-            Cause::RepeatedWork => "repeated-work",
-            Cause::ShortCommit => "short-commit",
-            Cause::ChangedResult => "changed-result",
-            Cause::ReorderedRetry => "reordered-retry",
-            Cause::ReorderedWork => "reordered-work",
-            Cause::AbortedRead => "aborted-read",
-            Cause::Unknown => "unknown-cause",
-        }
     }
 
     pub fn why(self) -> &'static str {

@@ -101,7 +101,7 @@ impl Finding {
     pub fn to_json(&self) -> Value {
         let event = |step: &Step| json!({ "at_ms": step.at.as_millis() as u64, "text": step.text });
         json!({
-            "cause": self.cause.name(),
+            "cause": self.cause.word(),
             "client": self.client,
             "topic": self.topic,
             "records": self.count,
@@ -115,7 +115,7 @@ impl Finding {
 
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{}: {}\n", self.cause.name(), self.what)?;
+        writeln!(f, "{}: {}\n", self.cause.word(), self.what)?;
         for step in &self.steps {
             writeln!(f, "{:9.3}s  {}", step.at.as_secs_f64(), step.text)?;
         }

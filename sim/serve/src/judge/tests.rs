@@ -81,7 +81,7 @@ fn judged(actions: &[Action], log: Log) -> String {
         settled_until: Duration::ZERO,
     };
     let judgement = evidence.judge();
-    let causes = judgement.findings.iter().map(|found| found.cause.name());
+    let causes = judgement.findings.iter().map(|found| found.cause.word());
     causes
         .chain(judgement.undecided.iter().map(|_| "?"))
         .collect()

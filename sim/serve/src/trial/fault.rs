@@ -3,34 +3,38 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
+use milena_sim_cluster::plan::typed::{Argument, words};
+
 use super::baseline::Baseline;
 use super::input::{Input, WAVES};
 use super::{Promise, TestOptions};
 use crate::aim::Point;
 use crate::judge::{Risk, risks};
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Fault {
-    KillAfterCommit,
-    KillBeforeCommit,
-    RefusedWrite,
-    KillBeforeProduce,
-    KillInWork,
-    RollingDeploy,
-    RegistryAway,
-    Rebalance,
-    Scaling,
-    KillAfterFetch,
-    KillAfterProduce,
-    LostReply,
-    RetriedWrite,
-    LostLeader,
-    LostCoordinator,
-    AbortedInput,
-    Retention,
-    FreezeAfterFetch,
-    FreezeAfterProduce,
-    FreezeAfterCommit,
+words! {
+    /// Those that find the most common bugs come first.
+    Fault {
+        KillAfterCommit = "kill-after-commit",
+        KillBeforeCommit = "kill-before-commit",
+        RefusedWrite = "refused-write",
+        KillBeforeProduce = "kill-before-produce",
+        KillInWork = "kill-in-work",
+        RollingDeploy = "rolling-deploy",
+        RegistryAway = "registry-away",
+        Rebalance = "rebalance",
+        Scaling = "scaling",
+        KillAfterFetch = "kill-after-fetch",
+        KillAfterProduce = "kill-after-produce",
+        LostReply = "lost-reply",
+        RetriedWrite = "retried-write",
+        LostLeader = "lost-leader",
+        LostCoordinator = "lost-coordinator",
+        AbortedInput = "aborted-input",
+        Retention = "retention",
+        FreezeAfterFetch = "freeze-after-fetch",
+        FreezeAfterProduce = "freeze-after-produce",
+        FreezeAfterCommit = "freeze-after-commit",
+    }
 }
 
 use Fault::*;
@@ -55,57 +59,14 @@ pub struct StrikeOption {
 }
 
 impl Fault {
-    /// Those that find the most common bugs come first.
-    pub const ALL: [Fault; 20] = [
-        KillAfterCommit,
-        KillBeforeCommit,
-        RefusedWrite,
-        KillBeforeProduce,
-        KillInWork,
-        RollingDeploy,
-        RegistryAway,
-        Rebalance,
-        Scaling,
-        KillAfterFetch,
-        KillAfterProduce,
-        LostReply,
-        RetriedWrite,
-        LostLeader,
-        LostCoordinator,
-        AbortedInput,
-        Retention,
-        FreezeAfterFetch,
-        FreezeAfterProduce,
-        FreezeAfterCommit,
-    ];
-
-    pub fn name(self) -> &'static str {
-        match self {
-            KillAfterCommit => "kill-after-commit",
-            KillBeforeCommit => "kill-before-commit",
-            RefusedWrite => "refused-write",
-            KillInWork => "kill-in-work",
-            RollingDeploy => "rolling-deploy",
-            RegistryAway => "registry-away",
-            Rebalance => "rebalance",
-            Scaling => "scaling",
-            KillAfterFetch => "kill-after-fetch",
-            KillAfterProduce => "kill-after-produce",
-            KillBeforeProduce => "kill-before-produce",
-            LostReply => "lost-reply",
-            RetriedWrite => "retried-write",
-            LostLeader => "lost-leader",
-            LostCoordinator => "lost-coordinator",
-            AbortedInput => "aborted-input",
-            Retention => "retention",
-            FreezeAfterFetch => "freeze-after-fetch",
-            FreezeAfterProduce => "freeze-after-produce",
-            FreezeAfterCommit => "freeze-after-commit",
-        }
+    pub fn named(name: &str) -> Result<Fault, String> {
+        let names = Fault::WORDS.join(", ");
+        name.parse()
+            .map_err(|()| format!("unknown fault `{name}`; the faults are {names}"))
     }
 
     /// The point on the wire at which it strikes; `None` if no single request is its aim.
-    pub fn point(self) -> Option<Point> {
+    pub(super) fn point(self) -> Option<Point> {
         match self {
             KillAfterFetch | FreezeAfterFetch => Some(Point::AfterFetch),
             KillBeforeProduce | RefusedWrite | LostLeader | RollingDeploy => {
@@ -205,8 +166,8 @@ impl Strike {
             return Err(format!("--strike: the program does not write to {topic}"));
         }
 
-        for fault in Fault::ALL {
-            let is_in = |names: &[String]| names.iter().any(|name| name == fault.name());
+        for &fault in Fault::ALL {
+            let is_in = |names: &[String]| names.iter().any(|name| name == fault.word());
             let is_chosen = match &options.strike {
                 Some(strike) => strike.fault == fault,
                 None => {
@@ -215,7 +176,7 @@ impl Strike {
             };
             let obstacle = fault.obstacle(options, baseline);
             match obstacle.or((!is_chosen).then_some("the options leave them out")) {
-                Some(why) => left_out.entry(why).or_default().push(fault.name()),
+                Some(why) => left_out.entry(why).or_default().push(fault.word()),
                 None if fault.strikes_writes() => {
                     aims.extend(topics.iter().map(|topic| (fault, Some(*topic))))
                 }
@@ -283,8 +244,8 @@ impl Strike {
     /// `refused-write:invoices`.
     pub fn name(&self) -> String {
         match &self.topic {
-            Some(topic) => format!("{}:{topic}", self.fault.name()),
-            None => self.fault.name().to_owned(),
+            Some(topic) => format!("{}:{topic}", self.fault.word()),
+            None => self.fault.word().to_owned(),
         }
     }
 
@@ -309,22 +270,12 @@ fn wave_at(place: &str, input: &Input) -> Result<usize, String> {
     wave.ok_or_else(|| format!("--strike: the input has no record at {place}"))
 }
 
-impl FromStr for Fault {
-    type Err = String;
-
-    fn from_str(name: &str) -> Result<Fault, String> {
-        let found = Fault::ALL.into_iter().find(|fault| fault.name() == name);
-        let names = Fault::ALL.map(Fault::name).join(", ");
-        found.ok_or_else(|| format!("unknown fault `{name}`; the faults are {names}"))
-    }
-}
-
 impl FromStr for StrikeOption {
     type Err = String;
 
     fn from_str(text: &str) -> Result<StrikeOption, String> {
         let mut parts = text.split(':').map(str::to_owned).peekable();
-        let fault: Fault = parts.next().unwrap_or_default().parse()?;
+        let fault = Fault::named(&parts.next().unwrap_or_default())?;
         let topic = parts.next_if(|part| fault.strikes_writes() && !part.contains('@'));
         let place = parts.next_if(|part| part.contains('@'));
         match parts.next() {

@@ -197,7 +197,7 @@ impl TestOptions {
         }
 
         for name in self.only.iter().chain(&self.skipped) {
-            name.parse::<Fault>()?;
+            Fault::named(name)?;
         }
         self.cluster(0).check()
     }

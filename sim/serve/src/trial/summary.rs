@@ -121,13 +121,13 @@ pub(super) fn conclude(
     // Whoever names a fault wants to know about that fault, and only one fault tests no-gaps.
     let mut demanded = Vec::from_iter(options.only.iter().map(String::as_str));
     if demanded.is_empty() && options.promises.contains(&Promise::NoGaps) {
-        demanded.push(Fault::Retention.name());
+        demanded.push(Fault::Retention.word());
     }
     demanded.retain(|name| options.skipped.iter().all(|skipped| skipped != name));
     let has_passed = |name: &str| {
         let mut rounds = outcomes
             .iter()
-            .filter(|outcome| outcome.fault.map(Fault::name) == Some(name))
+            .filter(|outcome| outcome.fault.map(Fault::word) == Some(name))
             .peekable();
         rounds.peek().is_some()
             && rounds.all(|outcome| matches!(outcome.verdict, Verdict::Passed(_)))

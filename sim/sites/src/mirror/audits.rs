@@ -19,6 +19,15 @@ use super::lab::{Lab, NAME, TERMS, everything, say};
 use super::stops::{assert_refused, mirrored, on_nodes, on_single_nodes, pause, stops_with};
 use crate::site::{GROUP, Site, partition};
 
+const ACCEPTING_LOSS: Terms = Terms {
+    accepted: &[Kind::Loss],
+    ..TERMS
+};
+const WAVE: Terms = Terms {
+    topics: Some("t"),
+    ..TERMS
+};
+
 async fn wait(lab: &Lab, seconds: u64) {
     lab.context.world.sleep(Duration::from_secs(seconds)).await;
 }
@@ -71,16 +80,7 @@ fn lost_history_fails_verify_and_must_be_accepted() {
         );
         assert_refused(promote(lab.pair(), TERMS, &say).await, loss);
 
-        promote(
-            lab.pair(),
-            Terms {
-                accepted: &[Kind::Loss],
-                ..TERMS
-            },
-            &say,
-        )
-        .await
-        .unwrap();
+        promote(lab.pair(), ACCEPTING_LOSS, &say).await.unwrap();
         assert_eq!(lab.findings(lab.pair()).await, [loss]);
     });
 }
@@ -154,16 +154,7 @@ fn offsets_go_back_or_away_only_if_the_mirror_has_written_them() {
             "group moved has offset 1",
         );
 
-        promote(
-            lab.pair(),
-            Terms {
-                accepted: &[Kind::Loss],
-                ..TERMS
-            },
-            &say,
-        )
-        .await
-        .unwrap();
+        promote(lab.pair(), ACCEPTING_LOSS, &say).await.unwrap();
         for (group, offset) in [
             ("deleted", None),
             ("moved", Some(2)),
@@ -312,16 +303,12 @@ fn a_wave_takes_writes_while_the_rest_follows() {
         lab.east.commit(&at, Offset(1)).await;
         lab.east.commit(&rest, Offset(0)).await;
 
-        let wave = Terms {
-            topics: Some("t"),
-            ..TERMS
-        };
         assert_refused(
             promote(
                 lab.pair(),
                 Terms {
                     topics: Some("t|typo"),
-                    ..wave
+                    ..WAVE
                 },
                 &say,
             )
@@ -329,14 +316,14 @@ fn a_wave_takes_writes_while_the_rest_follows() {
             "`typo`",
         );
         assert_refused(
-            promote(lab.pair(), wave, &say).await,
+            promote(lab.pair(), WAVE, &say).await,
             "reads t in this wave, and rest outside",
         );
         promote(
             lab.pair(),
             Terms {
                 accepted: &[Kind::Split],
-                ..wave
+                ..WAVE
             },
             &say,
         )
@@ -493,16 +480,7 @@ fn what_happens_to_the_source_after_a_wave_stays_there() {
             },
         ];
         lab.east.client.create_acls(&acls).await.unwrap();
-        promote(
-            lab.pair(),
-            Terms {
-                topics: Some("t"),
-                ..TERMS
-            },
-            &say,
-        )
-        .await
-        .unwrap();
+        promote(lab.pair(), WAVE, &say).await.unwrap();
 
         admin::delete_acls(&lab.east).await;
         lab.west.client.delete_topics(&[at.topic]).await.unwrap();
@@ -588,16 +566,7 @@ fn a_mirror_is_deleted_without_the_topics_of_its_waves() {
     on_single_nodes(|lab| async move {
         lab.east.create("rest", 1, &[]).await;
         let at = mirrored(&lab, &[]).await;
-        promote(
-            lab.pair(),
-            Terms {
-                topics: Some("t"),
-                ..TERMS
-            },
-            &say,
-        )
-        .await
-        .unwrap();
+        promote(lab.pair(), WAVE, &say).await.unwrap();
 
         lab.east
             .client

@@ -190,6 +190,13 @@ fn text(bytes: Option<&[u8]>) -> String {
     String::from_utf8_lossy(bytes.unwrap_or_default()).into_owned()
 }
 
+fn local(count: i64, role: Role) -> Lookup<i64> {
+    Lookup::Local {
+        value: Some(count),
+        role,
+    }
+}
+
 async fn count_of(streams: &Streams, word: &str) -> Lookup<i64> {
     let view = streams.topology().key_value_view("counts").unwrap();
     streams.get(&view, &word.to_owned()).await.unwrap()
@@ -333,14 +340,8 @@ async fn a_query_finds_the_instance_with_the_key(lab: Lab) {
         Lookup::Elsewhere(_)
     ));
 
-    lab.until(
-        Lookup::Local {
-            value: Some(2),
-            role: Role::Active,
-        },
-        || count_of(&both[owner], "a"),
-    )
-    .await;
+    lab.until(local(2, Role::Active), || count_of(&both[owner], "a"))
+        .await;
 
     let Lookup::Elsewhere(holders) = count_of(&both[1 - owner], "a").await else {
         panic!("both have the key")
@@ -349,14 +350,8 @@ async fn a_query_finds_the_instance_with_the_key(lab: Lab) {
     assert_eq!(holders.active, Some(endpoint(owner as u16 + 1)));
     both[owner].close().await.unwrap();
 
-    lab.until(
-        Lookup::Local {
-            value: Some(2),
-            role: Role::Active,
-        },
-        || count_of(&both[1 - owner], "a"),
-    )
-    .await;
+    lab.until(local(2, Role::Active), || count_of(&both[1 - owner], "a"))
+        .await;
 
     both[1 - owner].close().await.unwrap();
 }
@@ -380,24 +375,12 @@ async fn a_store_answers_queries_while_it_is_restored(lab: Lab) {
     transaction.flush().await.unwrap();
 
     let second = lab.start(2, &lab.counter(), &[]).await;
-    lab.until(
-        Lookup::Local {
-            value: Some(2),
-            role: Role::Restoring,
-        },
-        || count_of(&second, "a"),
-    )
-    .await;
+    lab.until(local(2, Role::Restoring), || count_of(&second, "a"))
+        .await;
 
     transaction.abort().await.unwrap();
-    lab.until(
-        Lookup::Local {
-            value: Some(2),
-            role: Role::Active,
-        },
-        || count_of(&second, "a"),
-    )
-    .await;
+    lab.until(local(2, Role::Active), || count_of(&second, "a"))
+        .await;
 
     second.close().await.unwrap();
 }
@@ -418,14 +401,8 @@ async fn a_standby_takes_over_without_a_restore(lab: Lab) {
     let active = having(Role::Active).unwrap();
 
     let standby = having(Role::Standby).unwrap();
-    lab.until(
-        Lookup::Local {
-            value: Some(2),
-            role: Role::Standby,
-        },
-        || count_of(&both[standby], "a"),
-    )
-    .await;
+    lab.until(local(2, Role::Standby), || count_of(&both[standby], "a"))
+        .await;
 
     let holders = both[active].holders("counts", 0).await.unwrap();
     assert_eq!(holders.standbys, [endpoint(standby as u16 + 1)]);
