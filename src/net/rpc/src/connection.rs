@@ -23,6 +23,7 @@ use crate::latch::Latch;
 use crate::metrics::ListenerMetrics;
 use crate::open_connections::{Idle, OpenConnection};
 use crate::outbox::Outbox;
+use crate::produce_window::ProduceWindow;
 use crate::reply::Answer;
 use crate::{
     Call, ConnectionInfo, ConnectionObserver, Cut, FrameCutter, Limits, MemoryPermit, Progress,
@@ -124,6 +125,7 @@ pub(crate) async fn run(
         cutter: FrameCutter::new(limits.max_frame_bytes, RequestMemory::FREE_BYTES),
         outbox: Outbox::default(),
         started: VecDeque::new(),
+        window: ProduceWindow::OPEN,
         metrics,
         call: None,
         barrier: None,
@@ -162,6 +164,7 @@ struct Running<'s> {
     /// The API and start time of each request whose reply the outbox has yet to collect, in order.
     /// `None` for one that does not reach the service.
     started: VecDeque<Option<(ApiKey, Instant)>>,
+    window: ProduceWindow,
     metrics: &'s ListenerMetrics,
     observer: Option<Box<dyn ConnectionObserver>>,
     /// The request that is not sequenced yet.
@@ -329,10 +332,12 @@ impl Running<'_> {
             return false;
         }
 
-        let next = self.cutter.next_api_key();
         let mut unanswered = self.started.iter().flatten();
-        next.is_some_and(|key| key != ApiKey::Produce as i16)
-            && unanswered.any(|(key, _)| *key == ApiKey::Produce)
+        match self.cutter.next_api_key() {
+            None => false,
+            Some(key) if key == ApiKey::Produce as i16 => !self.window.has_room(self.started.len()),
+            Some(_) => unanswered.any(|(key, _)| *key == ApiKey::Produce),
+        }
     }
 
     /// Starts the next request if its frame is complete, or claims memory for it. Returns whether
@@ -357,8 +362,9 @@ impl Running<'_> {
             Ok(Cut::Claim(bytes)) if self.session_forbids(bytes) => self.end(End::Expired),
             Ok(Cut::Claim(bytes)) => match self.memory.try_claim(bytes) {
                 Some(permit) => self.grant(permit),
-                // The connection is ending, so it does not wait for memory.
-                None if self.ending.is_some() => return false,
+                // The client has left, so the rest of the frame never comes. A complete frame waits
+                // for memory even then: a producer with acks=0 takes its records for sent.
+                None if self.ending.is_some() && !self.cutter.has_arrived(bytes) => return false,
                 None => {
                     sometimes!("a request waits for memory");
                     self.claim = Some(self.memory.claim(bytes));
@@ -444,6 +450,9 @@ impl Running<'_> {
                 if let Some((key, start)) = self.started.pop_front().flatten() {
                     let latency = self.runtime.clock.now().since(start);
                     self.metrics.count_reply(key, reply, latency);
+                    if key == ApiKey::Produce {
+                        self.window.answered(reply);
+                    }
                 }
                 if let Some(observer) = &mut self.observer {
                     observer.note(match reply {
@@ -631,9 +640,9 @@ impl Running<'_> {
     fn end(&mut self, end: End) {
         always!(end.is_orderly());
         self.accepts_requests = false;
+        self.claim = None;
 
         if self.ending.is_none() {
-            self.claim = None;
             self.ending = Some(end);
             self.timer = self.runtime.sleep(self.limits.drain);
         }
@@ -654,7 +663,7 @@ impl Running<'_> {
     }
 
     fn poll_end(&mut self) -> Poll<End> {
-        let has_work = self.call.is_some() || self.barrier.is_some() || !self.outbox.is_empty();
+        let has_work = self.is_busy() || !self.outbox.is_empty();
         if has_work {
             return Poll::Pending;
         }

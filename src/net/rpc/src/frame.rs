@@ -145,7 +145,7 @@ impl FrameCutter {
         if len > self.claims_above && self.permit.is_none() {
             return Ok(Cut::Claim(len));
         }
-        if self.buffer.len() < PREFIX + len {
+        if !self.has_arrived(len) {
             return Ok(Cut::Incomplete);
         }
 
@@ -153,6 +153,11 @@ impl FrameCutter {
         self.front = None;
         always!(frame.len() == len, "a frame has the length in its header");
         Ok(Cut::Frame(Claimed::wrap(frame, self.permit.take())))
+    }
+
+    /// Whether all of the first frame, which has `len` bytes, is in the buffer.
+    pub(crate) fn has_arrived(&self, len: usize) -> bool {
+        self.buffer.len() >= PREFIX + len
     }
 
     /// The API key of the next request, if that much of it has arrived.

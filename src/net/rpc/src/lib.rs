@@ -46,6 +46,8 @@ mod observer;
 mod off_lane;
 mod open_connections;
 mod outbox;
+#[cfg(feature = "security")]
+mod produce_window;
 mod quotas;
 #[cfg(feature = "security")]
 mod refused_versions;

@@ -12,6 +12,7 @@ use milena_rpc::{
 };
 use milena_runtime::sync::oneshot;
 use milena_runtime::{BoxFuture, Connection, File, Open};
+use milena_types::ErrorCode;
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 use milena_wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
 use milena_wire::messages::fetch_request::FetchRequest;
@@ -23,12 +24,16 @@ use milena_wire::messages::metadata_response::MetadataResponse;
 use milena_wire::messages::produce_request::{
     PartitionProduceData, ProduceRequest, TopicProduceData,
 };
-use milena_wire::messages::produce_response::ProduceResponse;
+use milena_wire::messages::produce_response::{
+    PartitionProduceResponse, ProduceResponse, TopicProduceResponse,
+};
 use milena_wire::{ApiKey, Piece, Records, Str, frame};
 use milena_world::{Side, SteppedWorld};
 
 /// A Produce with these `acks` is sequenced when the test says so, and then answered at once.
 const GATED: i16 = 2;
+/// A Produce with these `acks` times out at once.
+const TIMES_OUT: i16 = 3;
 
 /// A scripted service. Produce is sequenced at once and answered when the test says so. Metadata is
 /// sequenced when the test says so. ListOffsets is a barrier that is answered when the test says
@@ -90,6 +95,9 @@ impl Script {
         if produce.acks == GATED {
             self.until_sequenced(ticket.correlation_id).await;
             return Reply::of(ticket, &ProduceResponse::default()).into();
+        }
+        if produce.acks == TIMES_OUT {
+            return Reply::of(ticket, &timed_out()).into();
         }
         if produce.acks == 0 {
             return Call::ready(Reply::Nothing);
@@ -310,6 +318,21 @@ fn produce(id: i32, acks: i16, size: usize) -> Vec<u8> {
     request(id, 12, &message)
 }
 
+fn timed_out() -> ProduceResponse {
+    let partition = PartitionProduceResponse {
+        error_code: ErrorCode::RequestTimedOut.code(),
+        ..Default::default()
+    };
+    let topic = TopicProduceResponse {
+        partition_responses: vec![partition],
+        ..Default::default()
+    };
+    ProduceResponse {
+        responses: vec![topic],
+        ..Default::default()
+    }
+}
+
 fn metadata(id: i32) -> Vec<u8> {
     request(id, 12, &MetadataRequest::default())
 }
@@ -341,6 +364,21 @@ fn produce_is_pipelined_and_replies_keep_the_order_of_requests() {
     test.script.answer(1);
     assert_eq!(test.replies(&side), [1, 2, 3]);
     assert_eq!(side.writes(), 1, "ready replies are sent in one write");
+}
+
+#[test]
+fn after_a_timeout_produces_overlap_again_only_as_they_succeed() {
+    let test = Test::new(Limits::default());
+    let (_open, side) = test.connect();
+    test.push(&side, &produce(1, TIMES_OUT, 10));
+
+    let retries: Vec<u8> = (2..=9).flat_map(|id| produce(id, -1, 5000)).collect();
+    test.push(&side, &retries);
+    assert_eq!(test.called(), [1, 2]);
+    test.script.answer(2);
+    assert_eq!(test.called(), [1, 2, 3, 4]);
+    test.script.answer(3);
+    assert_eq!(test.called(), [1, 2, 3, 4, 5, 6]);
 }
 
 #[test]
@@ -558,6 +596,28 @@ fn requests_sent_before_a_disconnect_are_run() {
     drop(open);
     assert_eq!(test.called(), (1..=9).collect::<Vec<_>>());
     assert!(test.is_closed(&side));
+}
+
+#[test]
+fn a_produce_without_acks_waits_for_memory_after_its_client_has_left() {
+    let script = Script {
+        keeps: true,
+        ..Script::default()
+    };
+    let limits = Limits {
+        memory: RequestMemory::new(64 * 1024),
+        ..Limits::default()
+    };
+    let test = Test::with(script, limits);
+    let (open, side) = test.connect();
+    test.push(&side, &produce(1, 0, 60_000));
+    test.push(&side, &[list_offsets(2), produce(3, 0, 9000)].concat());
+    drop(open);
+    assert_eq!(test.called(), [1, 2]);
+
+    test.script.kept.lock().unwrap().clear();
+    assert_eq!(test.called(), [1, 2, 3]);
+    assert_eq!(test.server.connections(), 0);
 }
 
 #[test]
