@@ -3,7 +3,8 @@
 //!    all partitions;
 //! 2. fetch, which tells the leader what is durable. A partition that is still syncing takes part
 //!    only if the leader can tell its two ends apart (`ahead_tags`, `syncing_answers`);
-//! 3. pass the answers to the partitions, whose replica cores decide what they mean.
+//! 3. pass the answers to the partitions, whose replica cores decide what they mean
+//!    (`answer_appends`).
 //!
 //! A fetcher never has two requests under way. A round visits only the partitions that have changed.
 
@@ -12,10 +13,9 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use milena_history::EventKind;
 use milena_machine::exponential_backoff;
-use milena_probe::{buggify, sometimes};
+use milena_probe::sometimes;
 use milena_rpc::{RpcClient, RpcConfig};
 use milena_runtime::{Lane, Runtime, Shared, select};
 use milena_types::{Instant, LeaderEpoch, NodeId, TopicIdPartition};
@@ -24,10 +24,11 @@ use crate::broker_config::BrokerConfig;
 use crate::log_directories::LogDirectories;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
-use crate::partition::append::APPENDS_AT_ONCE;
 use crate::partition::fetcher_link::FetcherChanges;
 use crate::recorder::Recorder;
 use crate::registration::Registration;
+use crate::replication::alarm::Alarm;
+use crate::replication::answer_appends::{AnswerAppends, Applied};
 use crate::replication::fetch_backoff::{self, FetchBackoff};
 use crate::replication::fetch_requests::{
     self, FetchError, Follower, LeaderSession, PartitionToFetch, Wanted,
@@ -72,7 +73,9 @@ struct Fetcher {
     wanted: Wanted,
     client: Option<RpcClient>,
     session: LeaderSession,
+    appends: AnswerAppends,
     syncing: SyncingAnswers,
+    alarm: Alarm,
     backoff: FetchBackoff,
     tiered_starts: TieredStarts,
     /// Some partitions are left out until then because of the throttle.
@@ -92,7 +95,9 @@ pub(crate) fn start(context: &FetcherContext, leader: NodeId) -> Inbox {
         wanted: Wanted::new(),
         client: None,
         session: LeaderSession::default(),
+        appends: AnswerAppends::new(&context.runtime, changed.clone()),
         syncing: SyncingAnswers::default(),
+        alarm: Alarm::new(&context.runtime),
         backoff: FetchBackoff::default(),
         tiered_starts: TieredStarts::new(&context.runtime, context.tier.clone(), changed),
         throttled_until: None,
@@ -116,25 +121,20 @@ impl Fetcher {
             self.followed.look_again(id);
         }
         let longest = self.context.config.server.replication.fetch_wait_max;
-        let may_wait = self.syncing.pause(&self.context.runtime, longest).await;
+        let serves_ahead = self.session.serves_ahead;
+        self.syncing
+            .pause(&mut self.alarm, longest, serves_ahead)
+            .await;
 
-        // A partition that misses this fetch cannot acknowledge its records until the leader answers
-        // for the others, which may be idle. So each other sync is waited for, also one that the
-        // partition's previous fetcher has begun.
-        let mut now = self.context.runtime.clock.now();
-        let without_position = self.update_wanted(now).await;
-        if may_wait && !without_position.is_empty() {
-            self.until_synced(without_position).await;
-            now = self.context.runtime.clock.now();
-            self.update_wanted(now).await;
-        }
+        let now = self.context.runtime.clock.now();
+        self.update_wanted(now).await;
 
         if self.followed.is_empty() {
             self.client = None;
             self.failures = 0;
         }
         if self.wanted.is_empty() {
-            self.syncing = SyncingAnswers::default();
+            self.syncing.clear();
             return self.until_fetchable(now).await;
         }
 
@@ -201,23 +201,30 @@ impl Fetcher {
         recorder.record_own(kind, Some(self.leader), what);
     }
 
-    /// Looks at the partitions that are due, and notes what the leader must be told. Returns those that
-    /// have no position to fetch from, usually because of a sync. They are due again when they have one.
-    async fn update_wanted(&mut self, now: Instant) -> Vec<Arc<Partition>> {
+    /// Looks at the partitions that are due, and notes what the leader must be told. A partition
+    /// that is left out for an append or a sync is due again when that has ended.
+    async fn update_wanted(&mut self, now: Instant) {
         self.throttled_until = None;
 
-        let mut without_position = Vec::new();
         for id in self.followed.take_due(&self.context.directories).await {
+            match self.appends.take_result(id) {
+                Some((_, NextStep::Fetch)) => self.backoff.clear(id),
+                // The leader gives the same answer again.
+                Some((epoch, _)) => self.back_off(id, epoch),
+                None => {}
+            }
+
             let mut fetchable = None;
+            let mut is_slow = false;
             match self.followed.claim(id).await {
                 Some(partition) => match partition.fetch_position().await {
-                    Some(position) if !position.is_ahead() || self.syncing.contains(id) => {
-                        fetchable = self.fetchable(partition, position, now).await;
-                    }
-                    _ => without_position.push(partition),
+                    Some(position) if self.is_slow(id, position) => is_slow = true,
+                    Some(position) => fetchable = self.fetchable(partition, position, now).await,
+                    None => {}
                 },
                 None => self.backoff.clear(id),
             }
+            self.syncing.set_left_out(id, is_slow, now);
 
             let position = fetchable.as_ref().map(|wanted| wanted.position);
             let before = match fetchable {
@@ -229,8 +236,13 @@ impl Fetcher {
                 self.session.changed(id);
             }
         }
+    }
 
-        without_position
+    /// Whether the partition `id` still appends or syncs, and must not be fetched meanwhile. Its
+    /// previous fetcher may have begun the sync.
+    fn is_slow(&self, id: TopicIdPartition, position: FetchPosition) -> bool {
+        let may_be_ahead = self.session.serves_ahead && self.syncing.contains(id);
+        self.appends.is_slow(id) || (position.is_ahead() && !may_be_ahead)
     }
 
     /// The `partition` with its `position`, if it can be fetched now.
@@ -270,7 +282,7 @@ impl Fetcher {
 
     /// Waits until the partitions change, or the first backoff or throttle ends. `now` is when they
     /// were looked at: with a later time, a backoff that has ended since would wake nobody.
-    async fn until_fetchable(&self, now: Instant) {
+    async fn until_fetchable(&mut self, now: Instant) {
         let wakes_at = [self.backoff.next(now), self.throttled_until]
             .into_iter()
             .flatten()
@@ -292,11 +304,8 @@ impl Fetcher {
     /// Fetches and applies the answers.
     async fn fetch(&mut self) -> Result<(), FetchError> {
         let config = &self.context.config.server.replication;
-        let wait = if self.syncing.is_empty() {
-            config.fetch_wait_max
-        } else {
-            Duration::ZERO
-        };
+        let sent_at = self.context.runtime.clock.now();
+        let wait = self.syncing.wait_at_leader(config.fetch_wait_max, sent_at);
 
         let request = async {
             let client = connect(&self.context, self.leader, &mut self.client).await?;
@@ -309,7 +318,6 @@ impl Fetcher {
                 fetch_requests::fetch(&follower, &client, &mut self.session, &self.wanted).await?;
             Ok::<_, FetchError>((client, answers))
         };
-        let sent_at = self.context.runtime.clock.now();
         let answered = select! {
             answered = request => Some(answered?),
             () = until_obsolete(&self.followed.inbox.changes, &self.wanted) => None,
@@ -325,18 +333,16 @@ impl Fetcher {
         self.syncing
             .note_fetch(self.context.runtime.clock.now().since(sent_at));
         let applied = self.apply_answers(answers).await;
-        if self.session.serves_ahead {
-            let ends = syncing_ends(&applied).await;
-            self.syncing.add(ends, self.context.runtime.clock.now());
-        }
+        let ends = syncing_ends(&applied).await;
+        self.syncing.add(ends, self.context.runtime.clock.now());
 
         let mut out_of_range = Vec::new();
         let mut moved_to_tier = Vec::new();
         for (fetched, next_step) in applied {
-            let partition = &fetched.partition;
+            let id = fetched.partition.id;
             match next_step {
-                NextStep::Fetch => self.backoff.clear(partition.id),
-                NextStep::BackOff => self.back_off(partition, fetched.position.next.leader_epoch),
+                NextStep::Fetch => self.backoff.clear(id),
+                NextStep::BackOff => self.back_off(id, fetched.position.next.leader_epoch),
                 NextStep::FindLogBounds => out_of_range.push(fetched),
                 NextStep::StartFromTier => moved_to_tier.push(fetched),
             }
@@ -356,9 +362,8 @@ impl Fetcher {
     async fn apply_answers(
         &mut self,
         answers: BTreeMap<TopicIdPartition, LeaderAnswer>,
-    ) -> Vec<(PartitionToFetch, NextStep)> {
-        let mut applied = Vec::new();
-        let mut group = Vec::new();
+    ) -> Applied {
+        let mut expected = Vec::with_capacity(answers.len());
         for (id, answer) in answers {
             let Some(fetched) = self.wanted.get(&id).cloned() else {
                 continue;
@@ -369,18 +374,10 @@ impl Fetcher {
             if !answer.records.is_empty() && !self.session.session.is_kept() {
                 self.session.order.got_records(id);
             }
-
-            group.push(Box::pin(async move {
-                let next = fetched.position.next;
-                let next_step = fetched.partition.apply_answer(next, answer).await;
-                (fetched, next_step)
-            }));
-            if group.len() == APPENDS_AT_ONCE {
-                applied.extend(join_all(std::mem::take(&mut group)).await);
-            }
+            expected.push((fetched, answer));
         }
-        applied.extend(join_all(group).await);
-        applied
+
+        self.appends.apply(expected, &mut self.alarm).await
     }
 
     /// Asks the leader for the bounds of its log after a fetch was out of range, and moves the
@@ -399,7 +396,7 @@ impl Fetcher {
             None => NextStep::BackOff,
         };
         if next_step == NextStep::BackOff {
-            self.back_off(&partition, next.leader_epoch);
+            self.back_off(partition.id, next.leader_epoch);
         }
         Ok(())
     }
@@ -421,7 +418,7 @@ impl Fetcher {
             .await?;
 
         // If the start fails, the leader gives the same answer again.
-        self.back_off(&fetched.partition, position.next.leader_epoch);
+        self.back_off(fetched.partition.id, position.next.leader_epoch);
         Ok(())
     }
 
@@ -438,29 +435,10 @@ impl Fetcher {
         }
     }
 
-    fn back_off(&mut self, partition: &Partition, epoch: LeaderEpoch) {
+    fn back_off(&mut self, id: TopicIdPartition, epoch: LeaderEpoch) {
         let now = self.context.runtime.clock.now();
         let max = self.backoff_max();
-        self.backoff.failed(partition.id, epoch, now, max);
-    }
-
-    /// Waits until the records of `partitions` are synced. Partitions that take too
-    /// long are left out of the next fetch.
-    async fn until_synced(&self, partitions: Vec<Arc<Partition>>) {
-        // a fetch may leave out any partition
-        if buggify!("fetcher: the next request does not wait for the disk") {
-            return;
-        }
-
-        let all = async {
-            for partition in &partitions {
-                partition.until_fetchable().await;
-            }
-        };
-        let timeout = self.context.config.server.replication.fetch_wait_max;
-        if self.context.runtime.timeout(timeout, all).await.is_err() {
-            sometimes!("a fetcher went on without a partition that the disk was slow with");
-        }
+        self.backoff.failed(id, epoch, now, max);
     }
 }
 

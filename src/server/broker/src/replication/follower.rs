@@ -99,14 +99,6 @@ impl Partition {
             .await
     }
 
-    /// Waits until it can fetch again: all appended records are synced, or there is no leader any
-    /// more.
-    pub(crate) async fn until_fetchable(&self) {
-        self.synced
-            .until(|| !self.is_syncing(Offset(i64::MAX)))
-            .await;
-    }
-
     /// Whether this follower has records below `end` that it will acknowledge after a sync.
     pub(crate) fn is_syncing(&self, end: Offset) -> bool {
         !self.directory().has_failed()

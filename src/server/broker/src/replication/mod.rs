@@ -1,6 +1,8 @@
 //! Replication between brokers: what leaders answer their followers, the fetchers of followers,
 //! changes of the ISR, and the removal and repair of replicas.
 
+mod alarm;
+mod answer_appends;
 pub(crate) mod fetch_backoff;
 pub(crate) mod fetch_order;
 pub(crate) mod fetch_requests;
