@@ -18,7 +18,7 @@ const FILES: &[(&str, &str)] = &[
     ("sync-names-ok", "src/storage/log/src/commit.rs"),
     ("durable", "src/server/broker/src/partition/flush.rs"),
     ("watermark", "src/rules/replica/src/watermark.rs"),
-    ("review", "src/server/broker/src/fetch/purgatory.rs"),
+    ("review", "src/server/broker/src/fetch/waiters.rs"),
     ("reply", "src/server/broker/src/handler/produce/mod.rs"),
     ("reply-in", "src/client/client/src/producer/core.rs"),
     ("acknowledged", "src/client/client/src/producer/mod.rs"),

@@ -1,4 +1,5 @@
-//! Requests that wait: produces for their high watermark, fetches for records (Kafka's purgatory).
+//! Requests that wait: fetches for records, others for replicas (Kafka's purgatory). Produces are
+//! too frequent for it, and wait in their partitions alone (`waiting_produces`).
 //!
 //! A request waits for some partitions. It checks its condition again whenever one of them changes,
 //! and when its deadline passes. Each partition lists its own [`Waiters`]; the purgatory keeps the
@@ -12,7 +13,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use milena_probe::{always, buggify, sometimes};
 use milena_runtime::sync::Notify;
 use milena_runtime::{Clock, Lane, Runtime, Shared, select};
-use milena_types::{Instant, Offset};
+use milena_types::Instant;
 
 use crate::fetch::waiters::{Kind, Request, Waiters, Watch};
 
@@ -84,19 +85,27 @@ impl Purgatory {
         partitions: &[&Waiters],
         deadline: Instant,
     ) -> WaitingRequest {
-        let request = Request::new(kind, Offset::ZERO);
-        self.list(request, partitions, deadline).await
-    }
+        let request = Request::new(kind);
+        let turn = self.next_shard.fetch_add(1, Ordering::Relaxed);
+        let shard = self.shards[turn % self.shards.len()].clone();
+        let (listing, is_timer_earlier) = shard
+            .waiting
+            .with(|waiting| waiting.add(&request, deadline))
+            .await;
+        if is_timer_earlier {
+            shard.earlier_deadline.notify_one();
+        }
 
-    /// Adds a produce, which is spared the syncs that leave `partition` below `required`.
-    pub(crate) async fn add_produce(
-        &self,
-        partition: &Waiters,
-        required: Offset,
-        deadline: Instant,
-    ) -> WaitingRequest {
-        let request = Request::new(Kind::Replication, required);
-        self.list(request, &[partition], deadline).await
+        let watches = partitions
+            .iter()
+            .map(|waiters| waiters.add_request(&request))
+            .collect();
+        WaitingRequest {
+            shard,
+            request,
+            listing,
+            _watches: watches,
+        }
     }
 
     /// The number of waiting requests of these kinds. A coordinator watches its partition without a
@@ -118,34 +127,6 @@ impl Purgatory {
     pub(crate) async fn expire_fetches(&self) {
         for shard in self.shards.iter() {
             shard.waiting.with(Waiting::expire_fetches).await;
-        }
-    }
-
-    async fn list(
-        &self,
-        request: Arc<Request>,
-        partitions: &[&Waiters],
-        deadline: Instant,
-    ) -> WaitingRequest {
-        let turn = self.next_shard.fetch_add(1, Ordering::Relaxed);
-        let shard = self.shards[turn % self.shards.len()].clone();
-        let (listing, is_timer_earlier) = shard
-            .waiting
-            .with(|waiting| waiting.add(&request, deadline))
-            .await;
-        if is_timer_earlier {
-            shard.earlier_deadline.notify_one();
-        }
-
-        let watches = partitions
-            .iter()
-            .map(|waiters| waiters.add_request(&request))
-            .collect();
-        WaitingRequest {
-            shard,
-            request,
-            listing,
-            _watches: watches,
         }
     }
 }
@@ -314,7 +295,7 @@ mod tests {
     use super::*;
 
     fn fetch() -> Arc<Request> {
-        Request::new(Kind::FollowerFetch, Offset::ZERO)
+        Request::new(Kind::FollowerFetch)
     }
 
     #[test]

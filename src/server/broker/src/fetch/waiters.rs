@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use milena_runtime::sync::Notify;
-use milena_runtime::{Runtime, Shared};
-use milena_types::Offset;
+use milena_replica::{AckWait, Acks};
+use milena_runtime::sync::{Notify, oneshot};
+use milena_runtime::{Lane, Runtime, Shared};
+use milena_types::{Instant, Offset};
 
 use crate::fetch::changes::Changes;
+use crate::fetch::waiting_produces::{Produce, WaitingProduces};
 
 /// All that wait for one partition. Clones share them.
 #[derive(Clone)]
@@ -35,8 +37,6 @@ pub(crate) enum Kind {
 /// A request in the purgatory.
 pub(super) struct Request {
     pub kind: Kind,
-    /// A sync cannot complete it while its partition stays below this offset.
-    required: Offset,
     pub changed: Notify,
 }
 
@@ -46,6 +46,7 @@ struct List {
     next: u64,
     requests: BTreeMap<u64, Arc<Request>>,
     sessions: BTreeMap<u64, Session>,
+    produces: WaitingProduces,
 }
 
 struct Session {
@@ -62,31 +63,79 @@ impl Waiters {
 
     /// Lets all waiters check their conditions.
     pub(crate) fn wake_all(&self) {
-        self.wake_up_to(Offset(i64::MAX), None);
+        self.wake_some(None, |_| true);
     }
 
     /// As [`Waiters::wake_all`], for a change that can complete only requests of one kind.
     pub(crate) fn wake(&self, kind: Kind) {
-        self.wake_up_to(Offset(i64::MAX), Some(kind));
+        self.wake_some(Some(kind), |_| kind == Kind::Replication);
     }
 
-    /// Wakes all waiters, or `only` one kind, after a sync that has brought the partition to
-    /// `reached`. Produces that wait for a later sync are left alone.
+    /// Wakes all waiters after a sync that has brought the partition to `reached`, or `only` one kind
+    /// if the high watermark has not moved. Produces that need more than that are left alone.
     pub(crate) fn wake_up_to(&self, reached: Offset, only: Option<Kind>) {
+        self.wake_some(only, |wait| {
+            wait.required.offset() <= reached && (only.is_none() || wait.acks != Acks::All)
+        });
+    }
+
+    fn wake_some(&self, only: Option<Kind>, may_be_complete: impl Fn(AckWait) -> bool) {
         let mut requests = Vec::new();
-        self.0.with_now(|list| {
+        let produces = self.0.with_now(|list| {
             list.tell_sessions(only);
             for request in list.requests.values() {
-                if request.kind.is_among(only) && request.required <= reached {
+                if request.kind.is_among(only) {
                     requests.push(request.clone());
                 }
             }
+            list.produces.take(may_be_complete)
         });
 
-        // They are woken outside the lock, which each of them needs as soon as it runs.
+        // They are woken outside the lock, which they may need as soon as they run.
+        drop(produces);
         for request in requests {
             request.changed.notify_one();
         }
+    }
+
+    /// Adds a produce. The channel closes once `wait` may be complete, or `deadline` has passed.
+    pub(crate) fn add_produce(
+        &self,
+        runtime: &Runtime,
+        wait: AckWait,
+        deadline: Instant,
+    ) -> oneshot::Receiver<()> {
+        let (request, woken) = oneshot::channel();
+        let produce = Produce {
+            wait,
+            deadline,
+            request,
+        };
+
+        let now = runtime.clock.now();
+        if let Some(at) = self.0.with_now(|list| list.produces.add(produce, now)) {
+            self.expire_produces_from(runtime, at);
+        }
+        woken
+    }
+
+    fn expire_produces_from(&self, runtime: &Runtime, first: Instant) {
+        let list = self.0.clone();
+        let clock = runtime.clock.clone();
+        runtime.spawn(Lane::Data, "produce-deadlines", async move {
+            let mut next = Some(first);
+            while let Some(at) = next {
+                clock.sleep_until(at).await;
+                next = list
+                    .with(|list| list.produces.expire(at, clock.now()))
+                    .await;
+            }
+        });
+    }
+
+    /// The number of produces that wait.
+    pub(crate) fn produces(&self) -> usize {
+        self.0.with_now(|list| list.produces.count())
     }
 
     /// Makes the partition due in all fetch sessions, and leaves the requests alone.
@@ -145,10 +194,9 @@ impl Kind {
 }
 
 impl Request {
-    pub(super) fn new(kind: Kind, required: Offset) -> Arc<Request> {
+    pub(super) fn new(kind: Kind) -> Arc<Request> {
         Arc::new(Request {
             kind,
-            required,
             changed: Notify::new(),
         })
     }
@@ -167,35 +215,81 @@ impl Drop for Watch {
 mod tests {
     use std::collections::BTreeSet;
     use std::task::{Context, Wake, Waker};
+    use std::time::Duration;
 
     use futures_util::FutureExt;
+    use milena_types::{LeaderEpoch, LogEndOffset};
     use milena_world::SteppedWorld;
 
     use super::*;
+    use crate::fetch::purgatory::FOREVER;
+
+    fn wait(acks: Acks, required: i64) -> AckWait {
+        AckWait {
+            acks,
+            leader_epoch: LeaderEpoch(0),
+            required: LogEndOffset(Offset(required)),
+        }
+    }
+
+    fn is_woken(produce: &mut oneshot::Receiver<()>) -> bool {
+        produce.try_recv() == Err(oneshot::error::TryRecvError::Closed)
+    }
 
     #[test]
     fn a_sync_wakes_only_the_requests_that_it_can_complete() {
         let world = SteppedWorld::new();
-        let waiters = Waiters::new(&world.runtime());
-        let requests = [
-            Request::new(Kind::FollowerFetch, Offset::ZERO),
-            Request::new(Kind::Replication, Offset(5)),
-            Request::new(Kind::Replication, Offset(6)),
-        ];
-        let watches = requests
-            .each_ref()
-            .map(|request| waiters.add_request(request));
+        let runtime = world.runtime();
+        let waiters = Waiters::new(&runtime);
+        let fetch = Request::new(Kind::FollowerFetch);
+        let watch = waiters.add_request(&fetch);
+        let is_fetch_woken = || fetch.changed.notified().now_or_never().is_some();
+        let mut produces = [
+            wait(Acks::Leader, 5),
+            wait(Acks::All, 5),
+            wait(Acks::Leader, 6),
+        ]
+        .map(|wait| waiters.add_produce(&runtime, wait, FOREVER));
 
-        let is_woken = |request: &Arc<Request>| request.changed.notified().now_or_never().is_some();
-        let woken = |only| {
-            waiters.wake_up_to(Offset(5), only);
-            requests.each_ref().map(is_woken)
-        };
-        assert_eq!(woken(None), [true, true, false]);
-        assert_eq!(woken(Some(Kind::Replication)), [false, true, false]);
+        waiters.wake_up_to(Offset(5), Some(Kind::Replication));
+        assert_eq!(produces.each_mut().map(is_woken), [true, false, false]);
+        assert!(!is_fetch_woken());
 
-        drop(watches);
-        assert_eq!(woken(None), [false; 3]);
+        waiters.wake_up_to(Offset(5), None);
+        assert_eq!(produces.each_mut().map(is_woken), [true, true, false]);
+        assert!(is_fetch_woken());
+
+        drop(watch);
+        waiters.wake_all();
+        assert!(!is_fetch_woken());
+    }
+
+    #[test]
+    fn produces_share_a_timer_and_each_expires_at_its_deadline() {
+        let world = SteppedWorld::new();
+        let runtime = world.runtime();
+        let waiters = Waiters::new(&runtime);
+        let spawned = world.spawned();
+        let mut produces = [20, 30, 100, 10].map(|seconds| {
+            let deadline = runtime.clock.now().after(Duration::from_secs(seconds));
+            waiters.add_produce(&runtime, wait(Acks::All, 1), deadline)
+        });
+        world.settle();
+        assert_eq!(
+            world.spawned() - spawned,
+            2,
+            "only an earlier deadline needs a timer"
+        );
+
+        for (seconds, expected) in [
+            (11, [false, false, false, true]),
+            (10, [true, false, false, true]),
+            (78, [true, true, false, true]),
+            (2, [true; 4]),
+        ] {
+            world.advance(Duration::from_secs(seconds));
+            assert_eq!(produces.each_mut().map(is_woken), expected);
+        }
     }
 
     /// Stands for a client that fetches as soon as its produce is answered.
@@ -221,10 +315,8 @@ mod tests {
         });
         let _session = waiters.add_session(Kind::ConsumerFetch, &client.changes, 7);
 
-        let produce = Request::new(Kind::Replication, Offset(1));
-        let _request = waiters.add_request(&produce);
+        let mut answer = waiters.add_produce(&runtime, wait(Acks::All, 1), FOREVER);
         let waker = Waker::from(client.clone());
-        let mut answer = Box::pin(produce.changed.notified());
         let polled = answer.poll_unpin(&mut Context::from_waker(&waker));
         assert!(polled.is_pending());
 

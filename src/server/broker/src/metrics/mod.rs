@@ -28,6 +28,7 @@ use crate::fetch::waiters::Kind;
 use crate::log_directories::LogDirectories;
 use crate::metadata_view::MetadataView;
 use crate::partition::PartitionServices;
+use crate::snapshot::{Hosted, Snapshot};
 use coordinators::Inspections;
 pub use disks::ControllerDisk;
 use lag::LagSource;
@@ -77,7 +78,7 @@ impl BrokerMetrics {
 
         let snapshot = self.metadata.snapshot().await;
         self.report_cluster(report, &snapshot.image);
-        self.report_purgatory(report);
+        self.report_purgatory(report, &snapshot);
         self.services.cache_memory.report_metrics(report);
         self.services.producer_memory.report_metrics(report);
         traffic::report(report, &snapshot.image, counters);
@@ -120,10 +121,16 @@ impl BrokerMetrics {
         report.add(&METADATA_LAG, &[], (committed - applied).max(0));
     }
 
-    fn report_purgatory(&self, report: &mut Report) {
-        let produces: &[Kind] = &[Kind::Replication];
-        for (operation, kinds) in [("Produce", produces), ("Fetch", FETCHES)] {
-            let waiting = self.services.purgatory.count(kinds);
+    fn report_purgatory(&self, report: &mut Report, snapshot: &Snapshot) {
+        let purgatory = &self.services.purgatory;
+        let mut produces = purgatory.count(&[Kind::Replication]);
+        for hosted in snapshot.hosted.values() {
+            if let Hosted::Online(partition) = hosted {
+                produces += partition.waiters.produces();
+            }
+        }
+
+        for (operation, waiting) in [("Produce", produces), ("Fetch", purgatory.count(FETCHES))] {
             report.add(&PURGATORY_SIZE, &[("delayedOperation", operation)], waiting);
         }
     }

@@ -4,6 +4,7 @@
 //! 3. show readers the new end and tell the core;
 //! 4. submit the new records to the log directory's group commit (`flush.rs`).
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use milena_batch::Batch;
@@ -274,26 +275,35 @@ impl Partition {
         wait: AckWait,
         deadline: Instant,
     ) -> Result<ErrorCode, Expired> {
-        if let Acknowledgement::Done(code) = self.acknowledgement(wait).await {
-            return Ok(code);
-        }
-
-        // the batch is appended but not acknowledged in time, and the retry finds it in the log
-        let deadline = if buggify!("produce: no time to wait") {
-            self.runtime.clock.now()
-        } else {
-            deadline
-        };
-        let purgatory = &self.services.purgatory;
-        let waiting = purgatory
-            .add_produce(&self.waiters, wait.required.offset(), deadline)
-            .await;
-
+        let mut has_waited = false;
         loop {
-            if let Acknowledgement::Done(code) = self.acknowledgement(wait).await {
-                return Ok(code);
+            // The produce is added under the lock of the state, so that it misses no change.
+            let checked = self
+                .state
+                .with(|state| match state.replica.acknowledgement(wait) {
+                    Acknowledgement::Done(code) => ControlFlow::Break(code),
+                    Acknowledgement::Wait => ControlFlow::Continue(self.waiters.add_produce(
+                        &self.runtime,
+                        wait,
+                        deadline,
+                    )),
+                });
+            let woken = match checked.await {
+                ControlFlow::Break(code) => return Ok(code),
+                ControlFlow::Continue(woken) => woken,
+            };
+            if self.directory().has_failed() {
+                return Ok(ErrorCode::KafkaStorageError);
             }
-            waiting.changed().await?;
+
+            // The batch is appended but not acknowledged in time, and the retry finds it in the log.
+            let is_cut_short = !has_waited && buggify!("produce: no time to wait");
+            if is_cut_short || self.runtime.clock.now() >= deadline {
+                return Err(Expired);
+            }
+
+            let _closed = woken.await;
+            has_waited = true;
         }
     }
 

@@ -37,6 +37,14 @@ pub(super) struct Validated {
     pub verification: Option<Verification>,
 }
 
+/// How the append to one partition has ended.
+struct Outcome {
+    /// The indexes of its answer in the response.
+    place: (usize, usize),
+    partition: Arc<Partition>,
+    result: Result<Appended, Refused>,
+}
+
 /// The appends of one request.
 pub(super) struct Appends<'a> {
     request: &'a Request,
@@ -85,12 +93,19 @@ impl<'a> Appends<'a> {
         self.push_answer(answer);
     }
 
-    /// Appends `records`, now or with later ones.
-    pub(super) async fn add(&mut self, records: Validated) {
+    /// Appends `records`, now or with later ones. Nothing follows if it `is_last` in the request.
+    pub(super) async fn add(&mut self, records: Validated, is_last: bool) {
+        let place = self.push_answer(PartitionProduceResponse::default());
+
+        // Most requests have one partition, which needs no lists.
+        if is_last && self.waiting.is_empty() {
+            let outcome = append(place, records, self.request).await;
+            return self.note(outcome);
+        }
+
         for batch in &records.batches {
             self.waiting_bytes += batch.bytes.len();
         }
-        let place = self.push_answer(PartitionProduceResponse::default());
         self.waiting.push((place, records));
 
         if self.waiting.len() == APPENDS_AT_ONCE || self.waiting_bytes >= WAITING_BYTES_MAX {
@@ -112,45 +127,61 @@ impl<'a> Appends<'a> {
     }
 
     async fn append_waiting(&mut self) {
-        let mut places = Vec::new();
-        let mut appends = Vec::new();
+        let mut appends = Vec::with_capacity(self.waiting.len());
         for (place, records) in self.waiting.drain(..) {
-            places.push((place, records.partition.clone()));
-            appends.push(Box::pin(append(records, self.request)));
+            appends.push(append(place, records, self.request));
         }
         self.waiting_bytes = 0;
 
-        let results = join_all(appends).await;
-        for ((place, partition), result) in places.into_iter().zip(results) {
-            let index = partition.id.partition.get();
-            let answer = match result {
-                Err(refused) => answer::rejected(index, &refused, &mut self.messages),
-                Ok(appended) => {
-                    self.pending.push(Pending {
-                        place,
-                        partition,
-                        wait: appended.wait,
-                    });
-                    answer::appended(index, &appended)
-                }
-            };
-
-            let (topic, position) = place;
-            self.response.responses[topic].partition_responses[position] = answer;
+        for outcome in join_all(appends).await {
+            self.note(outcome);
         }
+    }
+
+    fn note(
+        &mut self,
+        Outcome {
+            place,
+            partition,
+            result,
+        }: Outcome,
+    ) {
+        let index = partition.id.partition.get();
+        let answer = match result {
+            Err(refused) => answer::rejected(index, &refused, &mut self.messages),
+            Ok(appended) => {
+                self.pending.push(Pending {
+                    place,
+                    partition,
+                    wait: appended.wait,
+                });
+                answer::appended(index, &appended)
+            }
+        };
+
+        let (topic, position) = place;
+        self.response.responses[topic].partition_responses[position] = answer;
     }
 }
 
-async fn append(records: Validated, request: &Request) -> Result<Appended, Refused> {
+async fn append(place: (usize, usize), records: Validated, request: &Request) -> Outcome {
     let partition = records.partition;
-    let append = partition.append(
-        records.batches,
-        records.acks,
-        records.verification,
-        Some(request),
-    );
-    match append.await {
+    let appended = partition
+        .append(
+            records.batches,
+            records.acks,
+            records.verification,
+            Some(request),
+        )
+        .await;
+    let result = match appended {
         Ok(appended) => Ok(appended),
         Err(refused) => Err(note_refusal(&partition, refused, records.bytes).await),
+    };
+
+    Outcome {
+        place,
+        partition,
+        result,
     }
 }

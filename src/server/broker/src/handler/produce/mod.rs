@@ -38,7 +38,7 @@ use crate::tier::own_topics::may_write_metadata;
 use crate::work_budget::WorkBudget;
 use appends::{Appends, Validated};
 use duplicates::superseded;
-use transactions::{check_transactional_id, verify};
+use transactions::{Verified, check_transactional_id, verify};
 
 /// The most topics and partitions in one request, which is more than any broker leads. Each takes
 /// at least 4 bytes in the request and 200 in the response.
@@ -128,13 +128,19 @@ async fn append_all(
     let client_id = request.client_id.as_deref();
     let acks = Acks::try_from(produce.acks);
     let snapshot = broker.snapshot().await;
-    let mut verified = verify(broker, access, &snapshot, &produce, version).await;
+    let has_transaction = produce.transactional_id.is_some();
+    let mut verified = if has_transaction {
+        // Boxed, so that the future of every other produce is small.
+        Box::pin(verify(broker, access, &snapshot, &produce, version)).await
+    } else {
+        Verified::new()
+    };
     let superseded = superseded(&produce.topic_data);
     let mut superseded = superseded.iter().peekable();
 
-    let mut appends = Appends::new(request, produce.topic_data.len());
+    let topics = produce.topic_data.len();
+    let mut appends = Appends::new(request, topics);
     let mut budget = WorkBudget::new();
-    let has_transaction = produce.transactional_id.is_some();
 
     for (topic_position, topic) in (0..).zip(produce.topic_data) {
         appends.begin_topic(&topic);
@@ -177,8 +183,10 @@ async fn append_all(
                 }
             };
 
+            let is_last = topic_position as usize + 1 == topics
+                && position as usize + 1 == topic.partition_data.len();
             match validated {
-                Ok(validated) => appends.add(validated).await,
+                Ok(validated) => appends.add(validated, is_last).await,
                 Err(refused) => appends.reject(data.index, &refused),
             }
         }
