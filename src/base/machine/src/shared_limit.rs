@@ -31,6 +31,11 @@ impl<User: Ord + Clone> SharedLimit<User> {
         self.limit
     }
 
+    /// Changes the limit. What is held stays.
+    pub fn set_limit(&mut self, limit: usize) {
+        self.limit = limit;
+    }
+
     /// What all users hold.
     pub fn total(&self) -> usize {
         self.total

@@ -20,9 +20,8 @@ use crate::{Cluster, FixedCluster, Record, Reply, Request, Settings};
 /// between.
 const CHECKED_GROUPS_MAX: usize = 1000;
 
-/// How much of [`Groups::group_bytes`] requests may use up: about 60,000 groups with ids of usual
-/// length. A log with more groups is loaded whole.
-pub(crate) const GROUP_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// The default of [`Groups::set_bytes_max`]: about 60,000 groups with ids of usual length.
+const GROUP_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// About the memory of an empty group without its id.
 const EMPTY_GROUP_BYTES: usize = 512;
@@ -91,6 +90,11 @@ impl Groups {
     /// coordinator does not keep old metadata in memory.
     pub fn set_cluster(&mut self, cluster: Option<Arc<dyn Cluster>>) {
         self.cluster = cluster.unwrap_or_else(|| self.empty_cluster.clone());
+    }
+
+    /// Sets the budget for the groups that requests create. A log with more groups is loaded whole.
+    pub fn set_bytes_max(&mut self, bytes_max: usize) {
+        self.group_bytes.set_limit(bytes_max);
     }
 
     /// Begins to serve requests. All members get a full session, since their heartbeats went to

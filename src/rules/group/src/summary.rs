@@ -4,7 +4,7 @@ use milena_types::{Offset, PartitionIndex, TopicId};
 use milena_wire::Str;
 
 use crate::group::Group;
-use crate::groups::{GROUP_BYTES_MAX, Groups};
+use crate::groups::Groups;
 use crate::share::Share;
 
 /// The groups of one partition of `__consumer_offsets`, at one moment.
@@ -12,13 +12,8 @@ use crate::share::Share;
 pub struct Summary {
     /// All groups, in the order of their ids.
     pub groups: Vec<GroupSummary>,
-    /// The memory that counts against [`Summary::BYTES_MAX`].
+    /// The memory that counts against [`Groups::set_bytes_max`].
     pub bytes: usize,
-}
-
-impl Summary {
-    /// At this size, users that have their share get no new groups.
-    pub const BYTES_MAX: usize = GROUP_BYTES_MAX;
 }
 
 /// One group.

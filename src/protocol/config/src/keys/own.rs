@@ -75,6 +75,10 @@ pub(super) static KEYS: &[Key] = &[
     ),
     key("milena.console.base.path", Kind::Text, Null, Any)
         .supported("The path under which the console answers behind a proxy, such as /kafka."),
+    key("milena.group.coordinator.max.bytes", Kind::Int, Text("33554432"), AtLeast(1)).supported(
+        "The budget for the groups of one partition of __consumer_offsets: 512 bytes and the id for \
+         each group. Above it, users that have their share get no new groups.",
+    ),
     key("milena.healing.absence.ms", Kind::Long, Text("900000"), AtLeast(1000))
         .supported("How long a broker may stay away before healing replaces its replicas."),
     key("milena.healing.bytes.per.second", Kind::Long, Text("50000000"), AtLeast(1))

@@ -41,6 +41,7 @@ pub(super) const CLUSTER_WIDE: &[&str] = &[
     "max.connections.per.ip",
     "max.connections.per.ip.overrides",
     "metric.reporters",
+    "milena.group.coordinator.max.bytes",
     "milena.healing.absence.ms",
     "milena.healing.bytes.per.second",
     "milena.healing.disk.percent",

@@ -24,6 +24,8 @@ pub struct RunningConfig {
     pub producer_id_expiration_ms: i64,
     /// `milena.producer.state.max.entries`.
     pub producer_entries_max: usize,
+    /// `milena.group.coordinator.max.bytes`.
+    pub group_bytes_max: usize,
     /// `transaction.partition.verification.enable`.
     pub verifies_transactions: bool,
     /// `errors.deadletterqueue.*`.
@@ -46,6 +48,7 @@ impl RunningConfig {
             replica_fetchers: fetchers.max(1),
             producer_id_expiration_ms: long(&settings, "producer.id.expiration.ms"),
             producer_entries_max: long(&settings, "milena.producer.state.max.entries") as usize,
+            group_bytes_max: long(&settings, "milena.group.coordinator.max.bytes") as usize,
             verifies_transactions: flag(&settings, "transaction.partition.verification.enable"),
             dead_letters: DeadLetterConfig::new(&settings),
             tiering: TieringLimits::new(&settings),

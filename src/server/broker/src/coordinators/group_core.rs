@@ -54,6 +54,8 @@ impl GroupCore {
             snapshot: self.source.metadata.snapshot_now(),
             source: self.source.clone(),
         };
+        self.groups
+            .set_bytes_max(cluster.snapshot.config.group_bytes_max);
         self.groups.set_cluster(Some(Arc::new(cluster)));
 
         let outcome = decide(&mut self.groups);

@@ -81,6 +81,7 @@ impl Inspections {
         report: &mut Report,
         coordinators: &Coordinators,
         server: &ServerConfig,
+        group_bytes_max: usize,
     ) -> Vec<GroupSummary> {
         let Inspections {
             runtime,
@@ -99,7 +100,7 @@ impl Inspections {
         let summaries = groups.answers(report, &runtime, deadline).await;
         let fullest = summaries.iter().map(|summary| summary.bytes).max();
         let bytes = fullest.unwrap_or(0);
-        report.add_limit("group.coordinator.bytes", bytes, GroupsSummary::BYTES_MAX);
+        report.add_limit("group.coordinator.bytes", bytes, group_bytes_max);
         report.add(&REBALANCES, &[], coordinators.rebalances.get());
 
         let mut groups = Vec::new();

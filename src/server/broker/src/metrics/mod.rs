@@ -87,7 +87,14 @@ impl BrokerMetrics {
         replicas::report_counters(report, counters);
 
         disks::report(report, &self.directories, spaces).await;
-        let groups = inspections.report(report, &self.coordinators, server).await;
+        let groups = inspections
+            .report(
+                report,
+                &self.coordinators,
+                server,
+                snapshot.config.group_bytes_max,
+            )
+            .await;
 
         let source = LagSource {
             runtime,
