@@ -166,6 +166,8 @@ guarantees! {
                ignoring it",
     "A7" runs "A user with the permissions can produce, consume, commit and change a topic, \
                however small its quotas are",
+    "A8" runs "A user who takes all producer state, groups, share sessions or request memory does \
+               not stop another user",
     "M1" runs "No counter in the metrics of a node falls while its process lives",
     "M2" runs "Once all faults are repaired, every node is ready, and the metrics show one active \
                controller and no partition that is offline or under-replicated",

@@ -1,6 +1,7 @@
 //! Users who send every kind of request, while their ACLs change and their node restarts.
 
-use milena_sim::plan::Plan;
+use milena_sim::plan::security::SMALL_LIMITS;
+use milena_sim::plan::{Args, Plan};
 use milena_sim::run::{How, execute};
 
 const PLAN: &str = "\
@@ -33,4 +34,25 @@ fn users_are_served_and_denied_as_their_acls_say() {
 
     let second = execute(plan, &How::default());
     assert_eq!(first.result.hash, second.result.hash);
+}
+
+#[test]
+fn a_user_who_takes_everything_does_not_stop_another() {
+    let mut knobs = Args::new();
+    for (key, value) in SMALL_LIMITS {
+        knobs = knobs.with(key, value);
+    }
+    let mut plan: Plan = PLAN.parse().unwrap();
+    plan.knobs = vec![knobs];
+
+    let run = execute(plan, &How::default());
+    assert_eq!(run.result.failure, None);
+    for step in [
+        "user: hoarded producers",
+        "user: hoarded groups",
+        "user: hoarded share sessions",
+        "user: hoarded request memory",
+    ] {
+        assert!(run.counts.did.contains_key(step), "{step}");
+    }
 }

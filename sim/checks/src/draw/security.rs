@@ -10,8 +10,8 @@ use super::transactions::with_transactions;
 use crate::plan::security::{
     AclArgs, AclHost, AclPermission, CLIENT_IDS, CONNECTION_RATE, CREATE_ACL, DELETE_ACLS,
     DELETE_USER, FETCH_RATE, GUEST, PLAIN_USER, PRINCIPALS, PRODUCE_RATE, RESOURCES, SCRAM_USERS,
-    SET_PASSWORD, SET_QUOTA, SHARED_RESOURCES, STRANGER, USER_FLOODS, USER_MIXES, USER_REQUESTS,
-    USER_WORK,
+    SET_PASSWORD, SET_QUOTA, SHARED_RESOURCES, SMALL_LIMITS, STRANGER, USER_FLOODS, USER_MIXES,
+    USER_REQUESTS, USER_WORK,
 };
 use crate::plan::{Act, Args, Plan, Security};
 use crate::workload::Work;
@@ -63,6 +63,21 @@ fn draw_subject(plan: &mut Plan) {
     users(work);
     mixes(work);
     flood(work);
+
+    if work.random.below(3) == 0 {
+        lower_limits(plan);
+    }
+}
+
+/// Brings the limits that users share within reach, so that the run ends with a user who abuses them.
+fn lower_limits(plan: &mut Plan) {
+    for knobs in &mut plan.knobs {
+        // That user keeps idle connections.
+        *knobs = std::mem::take(knobs).without("connections.max.idle.ms");
+        for (key, value) in SMALL_LIMITS {
+            *knobs = std::mem::take(knobs).without(key).with(key, value);
+        }
+    }
 }
 
 fn add_at(work: &mut Work<'_>, at_us: u64, kind: &str, args: impl Into<Args>) {

@@ -14,6 +14,7 @@ mod phases;
 mod queues;
 mod script;
 mod security;
+mod shared_limits;
 mod tiering;
 mod transactions;
 mod wait;

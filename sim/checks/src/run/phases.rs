@@ -22,6 +22,7 @@ use super::metadata::check_control_plane;
 use super::outages::watch_outages;
 use super::queues::{check_lossy_queue, check_queues, start_last_workers};
 use super::security::check_security;
+use super::shared_limits::check_shared_limits;
 use super::tiering::TierWatch;
 use super::transactions::{check_transactions, transactions_end};
 use super::wait::{POLL_INTERVAL, TIMEOUT, in_time, last_client, until};
@@ -443,7 +444,9 @@ async fn check_all(
     if let Some(precautions) = precautions {
         precautions.check_copies().await;
     }
-    Ok(())
+
+    // This comes last, since a cluster at its limits is not healthy.
+    check_shared_limits(context, plan).await
 }
 
 /// Elects leaders uncleanly for topics that may lose records, and for topics that were created

@@ -77,9 +77,9 @@ const REASONS: &[(&str, &str)] = &[
     ),
     (
         "A gap: no client of a seed comes near this limit, or expects its refusal.",
-        "max.connections.per.ip* socket.request.max.bytes sasl.server.max.receive.size \
+        "max.connections.per.ip* sasl.server.max.receive.size \
          telemetry.max.bytes milena.*.max.series group.streams.max.standby.replicas \
-         group.streams.min.task.offset.interval.ms milena.producer.state.max.entries",
+         group.streams.min.task.offset.interval.ms",
     ),
     (
         "A gap: the checks of security know only the default times of logins, tokens and quotas.",

@@ -2,7 +2,7 @@
 //! the authorizer. There is no TLS, because its randomness follows no seed.
 
 use super::typed::{Arguments, arguments, words};
-use super::{Act, Plan, Security};
+use super::{Act, Args, Plan, Security};
 
 /// The operation that creates an ACL.
 pub const CREATE_ACL: &str = "create-acl";
@@ -27,6 +27,10 @@ pub const USER_FLOODS: &str = "user-floods";
 pub(crate) const NODE_USER: &str = "node";
 /// The super user as which producers, consumers, operators and services log in.
 pub const APP_USER: &str = "app";
+/// The super user who takes all that [`SMALL_LIMITS`] allow.
+pub const HOARDER: &str = "hoarder";
+/// The super user who must be served beside that one.
+pub const NEIGHBOUR: &str = "neighbour";
 /// The user of PLAIN to whom ACLs apply.
 pub const PLAIN_USER: &str = "pat";
 /// The users of SCRAM, whose passwords an operator sets.
@@ -103,6 +107,18 @@ pub const CONNECTION_RATE: &str = "connection_creation_rate";
 pub const QUOTA_KEYS: &[&str] = &[PRODUCE_RATE, FETCH_RATE, CONNECTION_RATE];
 /// `quota.window.num`. Few samples let small requests reach a quota.
 pub const QUOTA_SAMPLES: u32 = 3;
+
+/// The largest request under [`SMALL_LIMITS`], which takes all memory for requests.
+pub const SMALL_REQUEST_BYTES: u32 = 4 << 20;
+/// Limits that a user can reach in a few hundred requests.
+pub const SMALL_LIMITS: [(&str, u32); 6] = [
+    ("milena.producer.state.max.entries", 200),
+    ("milena.group.coordinator.max.bytes", 40_000),
+    ("group.share.max.share.sessions", 60),
+    ("group.share.max.size", 60),
+    ("queued.max.request.bytes", SMALL_REQUEST_BYTES),
+    ("socket.request.max.bytes", SMALL_REQUEST_BYTES),
+];
 
 const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
 const SCRAM_MODULE: &str = "org.apache.kafka.common.security.scram.ScramLoginModule";
@@ -183,6 +199,16 @@ impl Plan {
         self.acts.iter().any(Act::is_of_user)
     }
 
+    /// Whether every start of a node has the [`SMALL_LIMITS`].
+    pub fn has_small_limits(&self) -> bool {
+        let has_all = |knobs: &Args| {
+            SMALL_LIMITS
+                .iter()
+                .all(|(key, value)| knobs.get::<u32>(key).ok() == Some(*value))
+        };
+        !self.knobs.is_empty() && self.knobs.iter().all(has_all)
+    }
+
     /// Whether the guest can never be allowed anything on the cluster, or on the topics and groups
     /// of the plan's other clients.
     pub fn shuts_out_guest(&self) -> bool {
@@ -218,7 +244,7 @@ impl Plan {
         }
 
         let mut plain = plain_login(NODE_USER);
-        for user in [NODE_USER, APP_USER, PLAIN_USER, GUEST] {
+        for user in [NODE_USER, APP_USER, PLAIN_USER, GUEST, HOARDER, NEIGHBOUR] {
             plain.push_str(&format!(" user_{user}={}", plain_password(user)));
         }
 
@@ -257,7 +283,7 @@ impl Plan {
              sasl.mechanism.controller.protocol=PLAIN\n\
              delegation.token.secret.key=simulated\n\
              authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
-             super.users=User:{NODE_USER};User:{APP_USER}\n\
+             super.users=User:{NODE_USER};User:{APP_USER};User:{HOARDER};User:{NEIGHBOUR}\n\
              allow.everyone.if.no.acl.found={is_open}\n\
              quota.window.num={QUOTA_SAMPLES}\n"
         )

@@ -12,7 +12,7 @@ use crate::plan::{PROBES, Plan};
 pub(crate) const RULE: Rule = Rule {
     id: "liveness",
     promise: "Once all faults are repaired, everything makes progress within a time limit",
-    guarantees: &["C12", "L8", "D3", "G10", "X7", "M2", "A7"],
+    guarantees: &["C12", "L8", "D3", "G10", "X7", "M2", "A7", "A8"],
     observes: &["Stuck", "Failed"],
     holds: WITHIN_PROMISES,
 };

@@ -9,9 +9,11 @@ mod parts;
 mod probe;
 mod requests;
 mod session;
+mod tenant;
 mod user;
 
 pub(crate) use marks::report_marks;
-pub(crate) use operator::{Operator, all_acls, allow_all};
+pub(crate) use operator::{Operator, UNLIMITED, all_acls, allow_all};
 pub(crate) use requests::{forms, send_harmless, versions};
+pub(crate) use tenant::{Answer, Resource, Tenant};
 pub(crate) use user::{User, WORK};

@@ -35,7 +35,7 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 const ATTEMPTS: u32 = 10;
 const AGAIN: Duration = Duration::from_millis(200);
 /// A byte rate that no client of a plan reaches.
-const UNLIMITED: f64 = 1e12;
+pub(crate) const UNLIMITED: f64 = 1e12;
 
 /// The type and the name of each part of a quota's entity; `None` is the default.
 pub(crate) type Entity<'a> = [(&'static str, Option<&'a str>)];

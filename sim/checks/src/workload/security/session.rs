@@ -202,7 +202,7 @@ fn password_of(context: &RunContext, visit: &Visit) -> String {
     })
 }
 
-fn security(context: &RunContext, user: &'static str, password: &str) -> ClientSecurity {
+pub(super) fn security(context: &RunContext, user: &'static str, password: &str) -> ClientSecurity {
     if user == STRANGER {
         return ClientSecurity::default();
     }
