@@ -228,6 +228,7 @@ impl RecoveryPoints {
 
     /// Removes the log in `dir` from all checkpoints, durably.
     pub(crate) async fn forget(&self, dir: &str) -> Result<(), LogError> {
+        self.enter(|state| state.opened.remove(dir));
         self.lower(dir, Offset::ZERO)
             .await
             .map_err(failed(dir, "lowering its recovery point failed"))?;
