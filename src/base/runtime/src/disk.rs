@@ -13,7 +13,7 @@ use milena_types::Timestamp;
 use crate::io::Result;
 use crate::{BoxFuture, PathRules};
 
-/// The unit of writes after [`File::bypass_cache`].
+/// The unit of writes that bypass the page cache.
 pub const UNCACHED_BLOCK: u64 = 4096;
 
 /// Frees the space of a removed file, and leaves the disk time for syncs meanwhile.
@@ -178,6 +178,22 @@ pub trait File: Send + Sync + Any + fmt::Debug {
     /// Writes all `pieces` in order, starting at `offset`. After an error, any part of them may
     /// have been written.
     fn write_at<'a>(&'a self, offset: u64, pieces: &'a [Bytes]) -> BoxFuture<'a, Result<()>>;
+    /// Like [`File::write_at`], but past the page cache where the file system allows that. The write
+    /// must begin and end at multiples of [`UNCACHED_BLOCK`], and no other write to the file may run
+    /// meanwhile. It still needs a sync.
+    fn write_uncached_at<'a>(
+        &'a self,
+        offset: u64,
+        pieces: &'a [Bytes],
+    ) -> BoxFuture<'a, Result<()>> {
+        self.write_at(offset, pieces)
+    }
+    /// Sets space aside, so that writes to `range` succeed even if the disk fills up. The length does
+    /// not change, and [`File::set_len`] gives the space back. Fails with `Unsupported` if the file
+    /// system cannot promise that.
+    fn reserve<'a>(&'a self, _range: Range<u64>) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async { Err(crate::io::ErrorKind::Unsupported.into()) })
+    }
     /// Truncates the file, or extends it with zeroes.
     fn set_len<'a>(&'a self, len: u64) -> BoxFuture<'a, Result<()>>;
     /// The current length.
@@ -194,7 +210,7 @@ pub trait File: Send + Sync + Any + fmt::Debug {
     /// makes it durable, or reports that it could not be written.
     fn start_write_back(&self, _range: Range<u64>) {}
     /// A promise that this handle will no longer read, and will write only pieces that are whole
-    /// blocks of [`UNCACHED_BLOCK`] bytes. Milena's files ignore it; it stays for programs that call it.
+    /// blocks of [`UNCACHED_BLOCK`] bytes. Its writes then bypass the page cache where they can.
     fn bypass_cache(&self) {}
     /// The file descriptor, for sendfile(2) in `host`; `None` in `sim`.
     fn fd(&self) -> Option<BorrowedFd<'_>>;
@@ -207,8 +223,20 @@ pub trait File: Send + Sync + Any + fmt::Debug {
     fn sendable(&self) -> Sendable {
         Sendable::Itself
     }
+    /// Where the first of the `len` bytes at `offset` are. Ask before each attempt to send them.
+    fn locate(&self, _offset: u64, len: usize) -> Located {
+        Located::InFile(len)
+    }
     /// For downcasts in the implementation that created the file.
     fn as_any(&self) -> &dyn Any;
+}
+
+/// The beginning of a range of a file whose newest bytes may not be written yet.
+pub enum Located {
+    /// This many bytes can be sent from the file.
+    InFile(usize),
+    /// These bytes must be sent from memory.
+    InMemory(Vec<Bytes>),
 }
 
 /// What to send in place of a file that does not always have a descriptor. Ask again for each

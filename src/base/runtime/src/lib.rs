@@ -27,7 +27,7 @@ use milena_types::Instant;
 pub use clock::Clock;
 pub use descriptors::{before_rewording, is_out_of_descriptors, reworded};
 pub use disk::{
-    Disk, Entry, EntryKind, File, Freeing, Open, Sendable, Space, Storage, UNCACHED_BLOCK,
+    Disk, Entry, EntryKind, File, Freeing, Located, Open, Sendable, Space, Storage, UNCACHED_BLOCK,
 };
 pub use entropy::Entropy;
 pub use milena_types::{AllowList, ForbiddenPath, PathRules, SecurityProtocol};

@@ -10,7 +10,7 @@ use std::task::{Context, Poll, ready};
 use bytes::Buf;
 use milena_probe::always;
 use milena_runtime::io::{Error, ErrorKind, Result};
-use milena_runtime::{BoxFuture, File, Sendable, WriteHalf};
+use milena_runtime::{BoxFuture, File, Located, Sendable, WriteHalf};
 
 use crate::reply::Answer;
 use crate::{Reply, Response, ResponsePiece};
@@ -161,9 +161,17 @@ impl Outbox {
         to: &mut dyn WriteHalf,
     ) -> Poll<Result<usize>> {
         if let Some(ResponsePiece::File { file, offset, len }) = self.pieces.front_mut() {
-            let behind = ready!(poll_sendable(cx, &**file, &mut self.opening))?;
-            let file = behind.as_deref().unwrap_or(&**file);
-            let sent = ready!(to.poll_send_file(cx, file, *offset, *len))?;
+            let sent = match file.locate(*offset, *len) {
+                Located::InFile(len) => {
+                    let behind = ready!(poll_sendable(cx, &**file, &mut self.opening))?;
+                    let file = behind.as_deref().unwrap_or(&**file);
+                    ready!(to.poll_send_file(cx, file, *offset, len))?
+                }
+                Located::InMemory(pieces) => {
+                    let slices = Vec::from_iter(pieces.iter().map(|piece| IoSlice::new(piece)));
+                    ready!(Pin::new(to).poll_write_vectored(cx, &slices))?
+                }
+            };
             if sent == 0 {
                 // The length field has already been sent, so the connection must end.
                 return Poll::Ready(Err(ErrorKind::UnexpectedEof.into()));

@@ -49,6 +49,24 @@ impl File for Handle {
         })
     }
 
+    fn write_uncached_at<'a>(
+        &'a self,
+        offset: u64,
+        pieces: &'a [Bytes],
+    ) -> BoxFuture<'a, io::Result<()>> {
+        Box::pin(async move {
+            let access = self.access(Purpose::Write).await?;
+            access.file.write_uncached_at(offset, pieces).await
+        })
+    }
+
+    fn reserve<'a>(&'a self, range: Range<u64>) -> BoxFuture<'a, io::Result<()>> {
+        Box::pin(async move {
+            let access = self.access(Purpose::Write).await?;
+            access.file.reserve(range).await
+        })
+    }
+
     fn set_len<'a>(&'a self, len: u64) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(async move {
             let access = self.access(Purpose::Write).await?;
