@@ -139,8 +139,8 @@ def test_committed_records_that_the_only_eligible_replica_lacks_are_set_aside() 
         cluster.start(2)
         cluster.until_in_sync(2, 3)
 
-        until("the log says so", lambda: "committed records were set aside" in cluster.log(2))
-        until("doctor counts them", lambda: "broker 2 has set aside 100 committed records" in cluster.milena("doctor"))
+        until("the log says so", lambda: "acknowledged records were set aside" in cluster.log(2))
+        until("doctor counts them", lambda: "broker 2 has set aside 100 acknowledged records" in cluster.milena("doctor"))
 
         # They outlast the replica and the process.
         assert not cluster.reassign([3])
@@ -148,10 +148,10 @@ def test_committed_records_that_the_only_eligible_replica_lacks_are_set_aside() 
         cluster.processes[2].kill(signal.SIGTERM)
         cluster.start(2)
         assert cluster.rescued(2) == list(range(100, 200))
-        until("doctor remembers them", lambda: "broker 2 keeps committed records" in cluster.milena("doctor"))
+        until("doctor remembers them", lambda: "broker 2 keeps acknowledged records" in cluster.milena("doctor"))
 
         shutil.rmtree(next(cluster.volume(2).glob("*-stray")))
-        until("doctor forgets them", lambda: "committed records" not in cluster.milena("doctor"))
+        until("doctor forgets them", lambda: "acknowledged records" not in cluster.milena("doctor"))
 
 
 def test_committed_records_that_two_old_volumes_lack_are_set_aside() -> None:

@@ -12,7 +12,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
-use milena_runtime::{BoxFuture, Disk, Entry, File, Open, Space, Storage};
+use milena_runtime::{BoxFuture, Disk, DiskWork, Entry, File, MeteredCall, Open, Space, Storage};
+use milena_types::Instant;
 
 use crate::cost::count_read;
 use crate::descriptor::Descriptor;
@@ -34,6 +35,7 @@ struct Access {
     port: Port,
     disk: String,
     generation: u64,
+    work: DiskWork,
 }
 
 /// The parameters of a disk operation.
@@ -180,6 +182,7 @@ impl Access {
             blocks_thread = op != DiskOp::SyncDir && (1..=at_once).contains(&requests.len());
         }
 
+        let _call = self.meter(&operation);
         let begun = self.begin(operation)?;
         let event = last_event();
 
@@ -235,6 +238,17 @@ impl Access {
 
         state.trace.caused_by(event);
         result
+    }
+
+    /// The bytes of reads do not count, since they cost the device nothing here.
+    fn meter(&self, operation: &Operation<'_>) -> Option<MeteredCall> {
+        let pieces = operation.begun.iter().flat_map(|write| &write.pieces);
+        match operation.op {
+            DiskOp::Read => Some(self.work.reads.begin(0)),
+            DiskOp::Write => Some(self.work.writes.begin(pieces.map(Bytes::len).sum())),
+            DiskOp::Sync => Some(self.work.syncs.begin(0)),
+            _ => None,
+        }
     }
 
     fn prices(&self) -> Option<DiskPrices> {
@@ -385,6 +399,7 @@ pub(crate) fn without_lock(port: Port, path: &str, generation: u64) -> Arc<dyn D
         port,
         disk: path.to_owned(),
         generation,
+        work: DiskWork::new(|| Instant(now_ns())),
     });
     // No real mount has this number.
     Arc::new(SimDisk { access, mount: 0 })
@@ -412,6 +427,7 @@ impl Storage for Port {
                     port: self.clone(),
                     disk,
                     generation,
+                    work: DiskWork::new(|| Instant(now_ns())),
                 })
             };
 
@@ -692,6 +708,10 @@ impl Disk for SimDisk {
             });
             Ok(space)
         })
+    }
+
+    fn work(&self) -> Option<DiskWork> {
+        Some(self.access.work.clone())
     }
 
     fn path(&self) -> &str {

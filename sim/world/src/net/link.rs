@@ -22,7 +22,8 @@ impl World {
         );
         state.net.stats.link_changes += 1;
 
-        let healed = before.blocked && !link.blocked;
+        let is_widened = before.segment_bytes_max.is_some() && link.segment_bytes_max.is_none();
+        let healed = (before.blocked || is_widened) && !link.blocked;
         state.net.links.insert((from, to), link);
         let hashed = [from as u64, to as u64, digest(text.as_bytes())];
         state.note(DRIVER, "link", &hashed, || text);

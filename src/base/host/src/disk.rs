@@ -7,7 +7,9 @@ use std::os::unix::fs::{FileTypeExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
-use milena_runtime::{BoxFuture, Disk, Entry, EntryKind, File, Freeing, Open, Space, reworded};
+use milena_runtime::{
+    BoxFuture, Disk, DiskWork, Entry, EntryKind, File, Freeing, Open, Space, reworded,
+};
 
 use crate::file::{DiskTraits, HostFile};
 use crate::jobs::DiskJobs;
@@ -306,6 +308,10 @@ impl Disk for HostDisk {
             Ok(system::current().file_system_name(path))
         });
         Box::pin(async move { asked.await.ok()? })
+    }
+
+    fn work(&self) -> Option<DiskWork> {
+        Some(self.traits.work.clone())
     }
 
     fn path(&self) -> &str {

@@ -13,12 +13,13 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use bytes::{Buf, Bytes};
 use milena_probe::always;
-use milena_runtime::{BoxFuture, File};
+use milena_runtime::{BoxFuture, Clock, DiskWork, File};
 use milena_types::Timestamp;
 use rustix::buffer::spare_capacity;
 use rustix::io::{Errno, pread, pwritev, retry_on_intr};
 
 use crate::call_queue::CallQueue;
+use crate::clock::SystemClock;
 use crate::jobs::{DISK_JOBS_MAX, DiskJobs, REPEATED_SYNCS_MAX, SYNC_JOBS_MAX};
 use crate::own_thread;
 use crate::system;
@@ -35,6 +36,7 @@ const WARM_STEP: usize = 64 << 10;
 
 /// The shared state of all files of one disk.
 pub(crate) struct DiskTraits {
+    pub(crate) work: DiskWork,
     pub(crate) jobs: DiskJobs,
     /// Reads of data that is not cached. Any number of consumers may ask for them.
     reads: DiskJobs,
@@ -57,7 +59,9 @@ pub(crate) struct DiskTraits {
 impl DiskTraits {
     pub(crate) fn new() -> DiskTraits {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let clock = Arc::new(SystemClock::new());
         DiskTraits {
+            work: DiskWork::new(move || clock.now()),
             jobs: DiskJobs::new(DISK_JOBS_MAX),
             reads: DiskJobs::new(DISK_JOBS_MAX),
             syncs: DiskJobs::new(SYNC_JOBS_MAX),
@@ -114,6 +118,7 @@ impl HostFile {
     /// because the kernel may have dropped the dirty pages, and the next sync would then report
     /// success.
     pub(crate) fn sync(&self) -> io::Result<()> {
+        let _call = self.0.disk.work.syncs.begin(0);
         let synced = system::current().sync_data(self.file());
         synced.map_err(|error| self.failed_to_sync(error))
     }
@@ -189,12 +194,14 @@ impl Opened {
         let mut done = 0;
         while done < len {
             let want = scratch.len().min(len - done);
+            let _call = self.disk.work.reads.begin(0);
             // stop at the end of the file, or at an error that sending will report
             match pread(self.file(), &mut scratch[..want], offset + done as u64) {
                 Ok(read) if read > 0 => done += read,
                 _ => break,
             }
         }
+        self.disk.work.reads.count(done);
     }
 
     /// Reads from the page cache, without waiting for the disk.
@@ -218,13 +225,17 @@ impl Opened {
     }
 
     fn read_waiting(&self, offset: u64, len: usize) -> io::Result<Vec<u8>> {
+        let _call = self.disk.work.reads.begin(0);
         let mut bytes = Vec::with_capacity(len);
         retry_on_intr(|| pread(self.file(), spare_capacity(&mut bytes), offset))?;
+        self.disk.work.reads.count(bytes.len());
         Ok(bytes)
     }
 
     /// Writes all pieces. Blocks.
     fn write_all(&self, mut offset: u64, pieces: &[Bytes]) -> io::Result<()> {
+        let bytes = pieces.iter().map(Bytes::len).sum();
+        let _call = self.disk.work.writes.begin(bytes);
         let mut left: &[Bytes] = pieces;
 
         // the number of bytes of `left[0]` that are already written

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use milena_types::Timestamp;
 
 use crate::io::Result;
-use crate::{BoxFuture, PathRules};
+use crate::{BoxFuture, DiskWork, PathRules};
 
 /// The unit of writes that bypass the page cache.
 pub const UNCACHED_BLOCK: u64 = 4096;
@@ -153,6 +153,10 @@ pub trait Disk: Send + Sync + 'static {
     /// The type of the volume's file system, such as `ext4`, if it is known.
     fn file_system<'a>(&'a self) -> BoxFuture<'a, Option<&'static str>> {
         Box::pin(async { None })
+    }
+    /// The meters of its calls, if it has any.
+    fn work(&self) -> Option<DiskWork> {
+        None
     }
     /// The path of the directory, for messages.
     fn path(&self) -> &str;

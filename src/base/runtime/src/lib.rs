@@ -9,6 +9,7 @@ mod clock;
 mod descriptors;
 mod disk;
 mod entropy;
+mod meter;
 mod network;
 mod objects;
 mod off_lane;
@@ -30,6 +31,7 @@ pub use disk::{
     Disk, Entry, EntryKind, File, Freeing, Located, Open, Sendable, Space, Storage, UNCACHED_BLOCK,
 };
 pub use entropy::Entropy;
+pub use meter::{DiskWork, Meter, MeteredCall, Reading};
 pub use milena_types::{AllowList, ForbiddenPath, PathRules, SecurityProtocol};
 pub use network::{Connection, ConnectionSecurity, Listener, Network, ReadHalf, WriteHalf};
 pub use objects::{

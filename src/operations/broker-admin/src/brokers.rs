@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 
 use milena_client::{Client, ClientError, Configured};
+use milena_history::{Answer, Question};
+use milena_metadata::BrokerCondition;
 use milena_placement_rules::Broker;
 use milena_types::NodeId;
 
@@ -15,34 +17,65 @@ pub const ALL: &str = "*";
 
 /// The registered brokers.
 pub struct Brokers {
-    /// All of them. Those that are fenced or cordoned are not open.
+    /// All of them. Those that are fenced, cordoned or sidelined are not open.
     pub all: Vec<Broker>,
     /// The running ones that take no partitions.
     pub cordoned: BTreeSet<NodeId>,
+    /// The other running ones that the controller finds sick.
+    pub sidelined: BTreeSet<NodeId>,
 }
 
 /// Asks the cluster and each running broker.
 pub async fn survey(client: &Client) -> Result<Brokers, Error> {
     let registered = client.registered_brokers().await?;
+    let conditions = conditions(client).await?;
 
     let mut all = Vec::new();
     let mut cordoned = BTreeSet::new();
+    let mut sidelined = BTreeSet::new();
     for broker in registered {
+        let sick = conditions
+            .iter()
+            .find(|known| known.broker == broker.id.get() && known.sickness.is_some());
         if !broker.is_fenced {
-            let is_cordoned = is_cordoned(client, broker.id).await;
+            // A sick broker may never answer.
+            let is_cordoned = match sick {
+                Some(condition) => Ok(condition.is_cordoned),
+                None => is_cordoned(client, broker.id).await,
+            };
             if is_cordoned.map_err(|error| Error::at_broker(broker.id, error))? {
                 cordoned.insert(broker.id);
+            } else if sick.is_some() {
+                sidelined.insert(broker.id);
             }
         }
 
         all.push(Broker {
             id: broker.id,
-            is_open: !broker.is_fenced && !cordoned.contains(&broker.id),
+            is_open: !broker.is_fenced && !cordoned.contains(&broker.id) && sick.is_none(),
             rack: broker.rack,
         });
     }
 
-    Ok(Brokers { all, cordoned })
+    Ok(Brokers {
+        all,
+        cordoned,
+        sidelined,
+    })
+}
+
+/// What the controller has found out about the brokers. The list is empty for another Kafka, and for
+/// a user who may not describe the cluster.
+pub async fn conditions(client: &Client) -> Result<Vec<BrokerCondition>, ClientError> {
+    let connection = client.any_connection().await?;
+    let response = connection.call(&Question::Conditions.to_request()).await?;
+    let Some(result) = response.results.first() else {
+        return Ok(Vec::new());
+    };
+
+    let answer = Answer::<BrokerCondition>::from_result(result)
+        .map_err(|_| ClientError::Incomplete("asking for the health of brokers".to_owned()))?;
+    Ok(answer.map(|answer| answer.items).unwrap_or_default())
 }
 
 async fn is_cordoned(client: &Client, broker: NodeId) -> Result<bool, ClientError> {

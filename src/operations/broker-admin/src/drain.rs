@@ -144,7 +144,7 @@ fn away_from(cluster: &Cluster, brokers: &[Broker], drained: NodeId) -> Result<V
     let planned = plan_drain(&brokers, &partitions, drained).map_err(|stuck| {
         Error::Refused(format!(
             "{} is on {} brokers, and there is no other one: add a broker, or reduce the number of \
-             replicas first",
+             replicas first. Brokers that are down, cordoned or sidelined get none",
             stuck.partition,
             stuck.replicas.len()
         ))

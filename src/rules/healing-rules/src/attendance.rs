@@ -12,6 +12,10 @@ use milena_wire::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
 /// A broker that has left so many requests for its usage unanswered cannot report it: it is Apache
 /// Kafka or an earlier release, or a disk hangs.
 const UNANSWERED_MAX: u32 = 5;
+/// A broker that has served for so long is back, even if some replica is still out of sync.
+const STEADY: Duration = Duration::from_secs(300);
+/// With so many starts since it was last back, a broker is away even while it runs.
+const LOOPING_STARTS: u32 = 3;
 
 /// The brokers, as one active controller knows them.
 #[derive(Clone, Debug)]
@@ -29,7 +33,10 @@ struct Heard {
     /// When it last began or ceased to serve.
     changed_at: Instant,
     is_serving: bool,
+    /// The last heartbeat at which it was back.
     served_at: Option<Instant>,
+    /// How often it has begun to serve since then.
+    starts: u32,
     usage: Option<(Instant, Usage)>,
     unanswered: u32,
 }
@@ -78,7 +85,14 @@ impl Attendance {
         if !heard.is_serving {
             return false;
         }
-        heard.served_at = Some(now);
+
+        // So does one that always ends before it has caught up. Only such a broker costs a search.
+        let has_started = !has_stayed && (heard.served_at.is_some() || !image.is_active(id));
+        heard.starts = heard.starts.saturating_add(has_started.into());
+        if heard.starts == 0 || now.since(heard.changed_at) >= STEADY || is_in_sync(image, id) {
+            heard.starts = 0;
+            heard.served_at = Some(now);
+        }
 
         let Some(interval) = self.usage_interval else {
             heard.usage = None;
@@ -113,6 +127,13 @@ impl Attendance {
         }
     }
 
+    /// Whether the broker starts again and again, and never catches up.
+    pub(crate) fn is_looping(&self, id: NodeId) -> bool {
+        self.brokers
+            .get(&id)
+            .is_some_and(|heard| heard.starts >= LOOPING_STARTS)
+    }
+
     /// Whether the broker has served under this controller.
     pub(crate) fn has_served(&self, id: NodeId) -> bool {
         self.brokers
@@ -145,4 +166,15 @@ impl Attendance {
         let heard = self.brokers.get(&id);
         heard.is_none_or(|heard| heard.usage.is_none() && heard.unanswered <= UNANSWERED_MAX)
     }
+}
+
+/// Whether the broker is in the ISR wherever it has a leader to follow, apart from moves to it.
+fn is_in_sync(image: &Image, id: NodeId) -> bool {
+    let mut partitions = image.topics().flat_map(|topic| topic.partitions.values());
+    partitions.all(|partition| {
+        let must_follow = partition.leader.is_some()
+            && partition.replicas.contains(&id)
+            && !partition.adding.contains(&id);
+        !must_follow || partition.isr.contains(&id)
+    })
 }

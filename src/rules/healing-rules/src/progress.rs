@@ -1,5 +1,5 @@
-//! Notices moves that stand still. The moves to one broker share its throttle and take turns, so the
-//! progress of one counts for all.
+//! Notices moves that stand still, and slows down those that ask too much of a disk. The moves to
+//! one broker share its throttle and take turns, so the progress of one counts for all.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,10 +7,12 @@ use std::time::Duration;
 use milena_types::{Instant, NodeId, TopicIdPartition};
 
 use crate::ledger::Ledger;
-use crate::survey::Survey;
+use crate::survey::{Survey, View};
 
 /// Moves stand still after this time without progress.
 pub(crate) const STALL: Duration = Duration::from_secs(60);
+/// A lowered rate is a multiple of this, so that it seldom changes.
+const RATE_STEP: u64 = 500_000;
 
 #[derive(Default, Debug)]
 pub(crate) struct Progress {
@@ -18,10 +20,13 @@ pub(crate) struct Progress {
     least_missing: BTreeMap<TopicIdPartition, u64>,
     /// For each receiver, when one of its moves last began or came nearer to its end.
     advanced_at: BTreeMap<NodeId, Instant>,
+    /// The lowered rate of some receivers, and when their disks were last at their limit.
+    slowed: BTreeMap<NodeId, (u64, Instant)>,
 }
 
 impl Progress {
-    pub(crate) fn update(&mut self, survey: &Survey<'_>, ledger: &Ledger, now: Instant) {
+    pub(crate) fn update(&mut self, survey: &Survey<'_>, ledger: &Ledger, view: &View) {
+        let now = view.now;
         let before = std::mem::take(self);
         for id in ledger.moves.keys() {
             let Some(position) = survey.position(id.topic_id, id.partition.get()) else {
@@ -47,11 +52,36 @@ impl Progress {
                 }
             }
         }
+
+        self.slowed = before.slowed;
+        self.slow_down(view);
     }
 
-    pub(crate) fn stands_still(&self, receiver: NodeId, now: Instant) -> bool {
-        self.advanced_at
-            .get(&receiver)
-            .is_some_and(|at| now.since(*at) >= STALL)
+    /// Gives a receiver whose disk is at its limit three quarters of the most that the disk took.
+    fn slow_down(&mut self, view: &View) {
+        for (&id, load) in &view.strained {
+            let earlier = self.slowed.get(&id).map_or(RATE_STEP, |(rate, _)| *rate);
+            let rate = (load / 4 * 3).next_multiple_of(RATE_STEP);
+            self.slowed.insert(id, (rate.max(earlier), view.now));
+        }
+
+        // The limit may have had another cause, and a move must stay faster than its producers.
+        let is_recent = |at: &Instant| view.now.since(*at) < STALL / 2;
+        self.slowed.retain(|id, (_, strained_at)| {
+            is_recent(strained_at) && self.advanced_at.get(id).is_some_and(is_recent)
+        });
+    }
+
+    /// The receivers that must copy slowly, and their bytes per second.
+    pub(crate) fn lowered_rates(&self) -> BTreeMap<NodeId, u64> {
+        self.slowed
+            .iter()
+            .map(|(id, (rate, _))| (*id, *rate))
+            .collect()
+    }
+
+    /// For how long no move to `receiver` has come nearer to its end.
+    pub(crate) fn standstill(&self, receiver: NodeId, now: Instant) -> Duration {
+        now.since(self.advanced_at.get(&receiver).copied().unwrap_or(now))
     }
 }

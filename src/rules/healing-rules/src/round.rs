@@ -41,7 +41,6 @@ const INTERVAL_MOVING: Duration = Duration::from_secs(4);
 pub struct Healer {
     foreign_move_at: Option<Instant>,
     progress: Progress,
-    sick_since: BTreeMap<NodeId, Instant>,
     /// What the history has been told about the present problems.
     told: BTreeSet<(Subject, String)>,
 }
@@ -85,8 +84,12 @@ impl Healer {
         }
 
         let survey = Survey::new(view, &config, &ledger);
-        self.update_timers(view, &survey);
-        self.progress.update(&survey, &ledger, view.now);
+        if survey.foreign_moves > 0 {
+            self.foreign_move_at = Some(view.now);
+        }
+        self.progress.update(&survey, &ledger, view);
+        round.step.lowered_rates = self.progress.lowered_rates();
+
         let plan = if is_on {
             plan_healing(&survey.brokers, &survey.partitions, &survey.condition)
         } else {
@@ -111,17 +114,6 @@ impl Healer {
             self.told.insert(told) && is_new
         });
         round
-    }
-
-    fn update_timers(&mut self, view: &View, survey: &Survey<'_>) {
-        if survey.foreign_moves > 0 {
-            self.foreign_move_at = Some(view.now);
-        }
-
-        self.sick_since.retain(|id, _| view.sick.contains(id));
-        for id in &view.sick {
-            self.sick_since.entry(*id).or_insert(view.now);
-        }
     }
 }
 
@@ -248,7 +240,7 @@ impl Situation<'_> {
     fn note_stall(&self, state: &Partition, problem: &mut Problem) {
         for &id in &state.adding {
             let is_known = !self.view.image.is_active(id) || self.survey.fullest_disk(id).is_some();
-            if !is_known || !self.healer.progress.stands_still(id, self.view.now) {
+            if !is_known || self.healer.progress.standstill(id, self.view.now) < STALL {
                 continue;
             }
 
@@ -339,10 +331,12 @@ impl Situation<'_> {
 
         // An approval covers the brokers that were away when it was given, and no further one.
         let is_covered = |id: &NodeId| config.approved.contains(&known_away(*id));
-        if survey.away.len() > 1 && !(is_approved && survey.away.keys().all(is_covered)) {
+        let to_copy = survey.away.iter().filter(|(_, away)| away.needs_copies);
+        let to_copy = Vec::from_iter(to_copy.map(|(id, _)| *id));
+        if to_copy.len() > 1 && !(is_approved && to_copy.iter().all(is_covered)) {
             return Some(format!(
                 "{} are away, and their copies could fill the others, so a person must apply the plan",
-                numbered("broker", survey.away.keys())
+                numbered("broker", to_copy)
             ));
         }
 
@@ -388,14 +382,15 @@ impl Situation<'_> {
         // Sizes are estimates, so a move may pass the limit of a disk a little.
         let too_full = config.disk_percent.midpoint(100);
         for id in without(&state.adding, &state.isr) {
-            let sick_since = self.healer.sick_since.get(&id);
+            // A cancellation deletes the copy, so a sick target keeps a move that still advances.
+            let standstill = self.healer.progress.standstill(id, view.now);
             let mut disks = survey.condition.disks.get(&id).into_iter().flatten();
 
             let trouble = if survey.condition.absent.contains(&id) {
                 "stays away"
             } else if is_cordoned(&view.image, id) {
                 "is cordoned"
-            } else if sick_since.is_some_and(|since| view.now.since(*since) >= config.absence) {
+            } else if view.sick.contains(&id) && standstill >= config.absence.max(STALL) {
                 "stays sick"
             } else if disks.any(|disk| !disk.is_cordoned && disk.percent() > too_full) {
                 "is running out of room"
@@ -410,7 +405,7 @@ impl Situation<'_> {
     /// Lets the repair of `cause` stay begun and approved, if it is.
     fn keep(&self, cause: Cause, step: &mut Step) {
         // If a broker that has returned leaves again, that is a new problem.
-        if matches!(cause, Cause::Absent(id) if self.view.image.is_active(id)) {
+        if matches!(cause, Cause::Absent(id) if !self.view.is_away(id)) {
             return;
         }
 
@@ -493,7 +488,7 @@ impl Situation<'_> {
             .view
             .image
             .brokers()
-            .filter(|broker| broker.is_active());
+            .filter(|broker| !self.view.is_away(broker.id));
         serving.map(|broker| broker.id)
     }
 

@@ -27,7 +27,7 @@ pub struct Status {
 #[serde(default)]
 #[non_exhaustive]
 pub struct Problem {
-    /// `absent:3`, `disk:2`, `racks` or `new:6`; without moves also `sick:4` or `no-rack`.
+    /// `absent:3`, `disk:2`, `racks` or `new:6`; without moves also `sick:4`, `aside:4` or `no-rack`.
     pub id: String,
     /// What is wrong.
     pub reason: String,

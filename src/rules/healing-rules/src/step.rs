@@ -29,6 +29,7 @@ pub struct Step {
     premises: Premises,
     marked_topics: BTreeSet<String>,
     rate: u64,
+    pub(crate) lowered_rates: BTreeMap<NodeId, u64>,
     /// Each change holds only at the partition epoch that the round has seen.
     pub(crate) changes: BTreeMap<TopicIdPartition, (PartitionEpoch, Change)>,
     /// The repairs and the approvals that remain.
@@ -69,6 +70,7 @@ impl Step {
             premises: Premises::of(image),
             marked_topics: throttle::marked_topics(image),
             rate: config.bytes_per_second,
+            lowered_rates: BTreeMap::new(),
             changes: BTreeMap::new(),
             unfinished: BTreeSet::new(),
             approved: BTreeSet::new(),
@@ -120,7 +122,7 @@ impl Step {
 
         // Without metadata transactions, a large decision can be cut short. The moves come last,
         // so that none runs without its throttle or without an owner.
-        let mut records = throttle::rate_records(image, &moves, self.rate);
+        let mut records = throttle::rate_records(image, &moves, self.rate, &self.lowered_rates);
         records.extend(throttle::list_records(image, &moves, &self.marked_topics));
         records.extend(throttle::set(
             image,

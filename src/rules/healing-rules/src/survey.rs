@@ -24,8 +24,17 @@ pub struct View {
     pub attendance: Attendance,
     /// The brokers with replicas that are kept out of their ISRs.
     pub sick: BTreeSet<NodeId>,
+    /// The brokers with a disk that is at its limit, and the bytes per second that it was given.
+    pub strained: BTreeMap<NodeId, u64>,
     /// When the view was taken.
     pub now: Instant,
+}
+
+impl View {
+    /// Whether a broker is down, or runs only between two crashes.
+    pub(crate) fn is_away(&self, id: NodeId) -> bool {
+        !self.image.is_active(id) || self.attendance.is_looping(id)
+    }
 }
 
 /// The cluster for the planner, and what else a round needs of all partitions.
@@ -40,6 +49,8 @@ pub(crate) struct Survey<'a> {
     pub away: BTreeMap<NodeId, Away>,
     /// For serving brokers, the number of replicas that are offline or kept out of their ISRs.
     pub out_of_service: BTreeMap<NodeId, usize>,
+    /// The number of logs that each broker has set aside on disks that are at least half full.
+    pub strays: BTreeMap<NodeId, usize>,
     /// The number of moves in progress that are not healing's.
     pub foreign_moves: usize,
     /// The sizes of the replicas that moves are adding, by partition.
@@ -54,6 +65,8 @@ pub(crate) struct Away {
     pub duration: Duration,
     /// The number of its replicas, without those that a move is adding.
     pub replicas: usize,
+    /// Whether one of those has a leader to copy from, and a broker to go to.
+    pub needs_copies: bool,
     /// How many of those have no leader to copy from.
     pub leaderless: usize,
     /// How many others a person is moving.
@@ -70,6 +83,7 @@ impl<'a> Survey<'a> {
             survey.brokers.push(Broker {
                 id: broker.id,
                 is_open: may_receive(&view.image, broker.id)
+                    && !view.is_away(broker.id)
                     && !view.sick.contains(&broker.id)
                     && !view.attendance.is_outdated(broker.id),
                 rack: broker.rack.clone(),
@@ -140,9 +154,12 @@ impl<'a> Survey<'a> {
                 *self.out_of_service.entry(id).or_default() += 1;
             }
         }
-        for &id in lagging.iter().filter(|id| !image.is_active(**id)) {
+        for &id in lagging.iter().filter(|id| view.is_away(**id)) {
             let away = self.away.entry(id).or_default();
             if !state.adding.contains(&id) {
+                let mut others = image.brokers().filter(|other| other.is_active());
+                away.needs_copies |= state.leader.is_some()
+                    && others.any(|other| !state.replicas.contains(&other.id));
                 away.replicas += 1;
                 away.leaderless += usize::from(state.leader.is_none());
                 away.in_foreign_moves += usize::from(is_foreign && state.leader.is_some());
@@ -215,6 +232,11 @@ impl<'a> Survey<'a> {
             is_cordoned: usage.is_cordoned,
             ..Disk::default()
         };
+
+        if usage.strays > 0 {
+            let strays = self.strays.entry(broker).or_default();
+            *strays = strays.saturating_add(usage.strays);
+        }
 
         let mut staying = 0;
         for (topic, sizes) in &usage.topics {

@@ -4,7 +4,7 @@
 //! removes the other's. A rate is healing's only while a note beside it has the same value. A rate
 //! that someone else has set, for the broker or for all, stays and throttles healing too.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use milena_metadata::{ConfigResource, Image};
 use milena_placement_rules::PlannedMove;
@@ -64,8 +64,13 @@ pub(crate) fn list_records(
     records
 }
 
-/// The records that limit the brokers of `moves` to `rate`, and no others.
-pub(crate) fn rate_records(image: &Image, moves: &[PlannedMove], rate: u64) -> Vec<MetadataRecord> {
+/// The records that limit the brokers of `moves` to `rate` or their `lowered` one, and no others.
+pub(crate) fn rate_records(
+    image: &Image,
+    moves: &[PlannedMove],
+    rate: u64,
+    lowered: &BTreeMap<NodeId, u64>,
+) -> Vec<MetadataRecord> {
     let replicas = moves
         .iter()
         .flat_map(|planned| planned.from.iter().chain(&planned.to));
@@ -75,9 +80,12 @@ pub(crate) fn rate_records(image: &Image, moves: &[PlannedMove], rate: u64) -> V
     let mut brokers = busy.clone();
     brokers.extend(configured.filter_map(|name| name.parse().ok().map(NodeId)));
 
-    let rate = rate.to_string();
     let mut records = Vec::new();
     for id in brokers {
+        let rate = lowered
+            .get(&id)
+            .map_or(rate, |own| rate.min(*own))
+            .to_string();
         let resource = ConfigResource::broker(id);
         let overrides = image.overrides(&resource);
         for (key, note) in RATES.into_iter().zip(NOTES) {

@@ -48,11 +48,7 @@ pub(crate) fn reason(of: Cause, survey: &Survey<'_>) -> String {
 pub(crate) fn obstacles(of: Cause, survey: &Survey<'_>, plan: &HealingPlan) -> Vec<String> {
     let mut obstacles = Vec::new();
     if plan.without_room.contains(&of) {
-        let lack = lack_of_room(of, survey);
-        obstacles.push(format!(
-            "{lack}; a broker that was replaced and has returned keeps its old logs, which milena \
-             cluster aside list shows"
-        ));
+        obstacles.push(lack_of_room(of, survey));
     }
 
     if let Cause::Absent(id) = of
@@ -83,6 +79,22 @@ pub(crate) fn beyond_repair(survey: &Survey<'_>, plan: &HealingPlan) -> Vec<Prob
             obstacles: vec![format!(
                 "repair or drain it: see milena explain broker {id}"
             )],
+            ..Problem::default()
+        });
+    }
+
+    for (id, strays) in &survey.strays {
+        problems.push(Problem {
+            id: format!("aside:{id}"),
+            reason: format!(
+                "broker {id} has set {} aside on a disk that is over half full",
+                count(*strays, "old log")
+            ),
+            obstacles: vec![
+                "they take the room of replicas until you remove them: on that machine, milena \
+                 cluster aside list names them"
+                    .to_owned(),
+            ],
             ..Problem::default()
         });
     }

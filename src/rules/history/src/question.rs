@@ -28,6 +28,7 @@ const CONTROLLER_METRICS: &str = "milena.controller.metrics";
 const BROKER_HISTORY: &str = "milena.broker.history";
 const CONTROLLER_HISTORY: &str = "milena.controller.history";
 const METRICS: &str = "milena.metrics";
+const CONDITIONS: &str = "milena.broker.conditions";
 const HEALING: &str = "milena.controller.healing";
 
 /// The names of the entries of an answer.
@@ -47,6 +48,8 @@ pub enum Question {
     Metrics,
     /// What healing plans and does. The broker forwards this question too.
     Healing,
+    /// Which brokers are sidelined or cordoned, as the controller has told this one.
+    Conditions,
 }
 
 /// A series of a metric.
@@ -92,6 +95,7 @@ impl Question {
             Question::ControllerHistory(subject) => about(CONTROLLER_HISTORY, subject),
             Question::ControllerMetrics(id) => format!("{CONTROLLER_METRICS}:{id}"),
             Question::Metrics => METRICS.to_owned(),
+            Question::Conditions => CONDITIONS.to_owned(),
             Question::Healing => HEALING.to_owned(),
         };
 
@@ -119,6 +123,7 @@ impl Question {
         }
         match key.as_str() {
             METRICS => return Some(Question::Metrics),
+            CONDITIONS => return Some(Question::Conditions),
             HEALING => return Some(Question::Healing),
             _ => {}
         }
@@ -231,6 +236,7 @@ mod tests {
         for question in [
             Question::Metrics,
             Question::Healing,
+            Question::Conditions,
             Question::BrokerHistory(Subject::Group("a:b:\n".to_owned())),
             Question::BrokerHistory(Subject::Transaction(String::new())),
             Question::ControllerHistory(Subject::Broker(NodeId(7))),

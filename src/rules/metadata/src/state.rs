@@ -1,6 +1,7 @@
 //! The active controller: its image, which may be ahead of the committed records, and its soft
 //! state. This file authorizes and dispatches each request to its decision in `decide/`.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_machine::{Decide, Note, Now, Outcome};
@@ -157,6 +158,11 @@ impl Metadata {
         self.sidelines.current()
     }
 
+    /// The brokers with a disk that is at its limit, and the bytes per second that it was given.
+    pub fn strained(&self) -> BTreeMap<NodeId, u64> {
+        self.sidelines.strained()
+    }
+
     /// Applies the records of one decision, the first of which is at `base_offset`. Like `apply`
     /// for each record, with a check of the whole image from time to time.
     pub fn apply_batch(&mut self, records: &[MetadataRecord], base_offset: Offset) {
@@ -189,7 +195,7 @@ impl Metadata {
 
         // An election that reached its limit stays due.
         if is_due(self.balance_at) {
-            let balanced = decide::balance_leaders(&self.image);
+            let balanced = decide::balance_leaders(&self.image, &self.sidelines);
             if balanced.records.len() < decide::ELECTIONS_MAX {
                 self.balance_at = self
                     .settings
@@ -303,6 +309,7 @@ impl Metadata {
 
         let image = &self.image;
         let settings = &self.settings;
+        let sidelines = &self.sidelines;
         let sessions = &mut self.sessions;
         let quorum = quorum.as_ref();
         let quota = &mut MutationQuota::new(
@@ -329,7 +336,9 @@ impl Metadata {
 
         let (decision, reply) = match request {
             Request::CreateTopics(body) => {
-                let decided = decide::create_topics(image, settings, access, quota, body, &entropy);
+                let decided = decide::create_topics(
+                    image, settings, sidelines, access, quota, body, &entropy,
+                );
                 with_reply(decided, Reply::CreateTopics)
             }
             Request::DeleteTopics(_) if !settings.delete_topics => {
@@ -342,7 +351,8 @@ impl Metadata {
                 with_reply(decided, Reply::DeleteTopics)
             }
             Request::CreatePartitions(body) => {
-                let decided = decide::create_partitions(image, access, quota, &body, &entropy);
+                let decided =
+                    decide::create_partitions(image, sidelines, access, quota, &body, &entropy);
                 with_reply(decided, Reply::CreatePartitions)
             }
             Request::AlterConfigs(body) => {
@@ -372,7 +382,7 @@ impl Metadata {
                 with_reply(decided, Reply::AllocateProducerIds)
             }
             Request::AlterPartition(body) => {
-                let decided = decide::alter_partition(image, settings, &self.sidelines, &body);
+                let decided = decide::alter_partition(image, settings, sidelines, &body);
                 with_reply(decided, Reply::AlterPartition)
             }
             Request::AssignDirectories(body) => {

@@ -23,6 +23,8 @@ pub struct DiskUsage {
     pub free: u64,
     /// The size of the deleted logs and segments that wait for `file.delete.delay.ms`.
     pub deleted: u64,
+    /// The number of logs that were set aside. They are counted only if half of the volume is used.
+    pub strays: usize,
     /// Whether it gets no new replicas.
     pub is_cordoned: bool,
     /// For each topic id, the indexes and sizes of the replicas that are not empty.

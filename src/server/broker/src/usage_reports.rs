@@ -4,6 +4,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use milena_log::names::is_stray_dir;
 use milena_metadata::{DiskUsage, Usage};
 use milena_runtime::{Lane, Runtime, Shared};
 use milena_types::{DirectoryId, TopicIdPartition};
@@ -93,7 +94,17 @@ impl UsageReports {
 
             let deleted = directory.points().deletion_queue().bytes().await;
             let space = directory.disk().space().await.ok()?;
+            let mut strays = 0;
+            if space.free < space.total / 2 {
+                let entries = directory.disk().list("").await.unwrap_or_default();
+                strays = entries
+                    .iter()
+                    .filter(|entry| is_stray_dir(&entry.name))
+                    .count();
+            }
+
             disks.push(DiskUsage {
+                strays,
                 total: space.total,
                 free: space.free,
                 deleted,

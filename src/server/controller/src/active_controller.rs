@@ -216,6 +216,7 @@ impl ActiveController {
             sick: sidelined
                 .map(|sidelined| NodeId(sidelined.broker))
                 .collect(),
+            strained: self.metadata.strained(),
             now,
         }
     }

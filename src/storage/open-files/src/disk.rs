@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use milena_probe::sometimes;
-use milena_runtime::{BoxFuture, Disk, Entry, File, Freeing, Open, Space, io};
+use milena_runtime::{BoxFuture, Disk, DiskWork, Entry, File, Freeing, Open, Space, io};
 
 use crate::directory::Directory;
 use crate::entry::Purpose;
@@ -187,6 +187,10 @@ impl Disk for BoundedDisk {
 
     fn file_system<'a>(&'a self) -> BoxFuture<'a, Option<&'static str>> {
         self.real().file_system()
+    }
+
+    fn work(&self) -> Option<DiskWork> {
+        self.real().work()
     }
 
     fn path(&self) -> &str {

@@ -18,6 +18,8 @@ const LOSSES_MAX: u32 = 6;
 pub struct Link {
     /// Nothing passes. Senders retransmit, and give up after a long time.
     pub blocked: bool,
+    /// Larger writes do not pass and hold up their connection, as with a wrong MTU.
+    pub segment_bytes_max: Option<usize>,
     /// The latency of a segment in nanoseconds, least and most. It is drawn for each segment, so
     /// connections may overtake each other, but each keeps its own order.
     pub latency_ns: (u64, u64),
@@ -35,6 +37,7 @@ impl Default for Link {
     fn default() -> Link {
         Link {
             blocked: false,
+            segment_bytes_max: None,
             latency_ns: (100_000, 2_000_000),
             loss: Ratio::ZERO,
             bandwidth: None,
@@ -64,7 +67,7 @@ impl State {
     /// When `len` bytes that leave `from` now arrive at `to`; `None` if the link is blocked.
     pub(crate) fn arrival(&mut self, from: usize, to: usize, len: usize) -> Option<u64> {
         let mut link = self.net.link(from, to);
-        if link.blocked {
+        if link.blocked || link.segment_bytes_max.is_some_and(|max| len > max) {
             return None;
         }
 

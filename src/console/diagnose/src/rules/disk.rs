@@ -10,10 +10,10 @@ use crate::text::span;
 /// A disk is nearly full if fewer percent are free, as for the alert `DiskNearlyFull`.
 const FREE_PERCENT_MIN: u128 = 15;
 
-/// The metrics of syncs, each with the seconds from which its disk is slow. A probe writes one block,
-/// while a commit may write many megabytes, and one long sync may be chance.
+/// The metrics of syncs, each with the seconds from which its disk is slow. The first is the delay
+/// that a broker reports to the controller. The others cover fewer syncs, which may be chance.
 const SLOW: [(&str, f64); 3] = [
-    ("milena_disk_probe_seconds", 0.2),
+    ("milena_disk_probe_seconds", 0.1),
     ("milena_fsync_recent_seconds", 0.5),
     ("milena_fsync_running_seconds", 5.0),
 ];

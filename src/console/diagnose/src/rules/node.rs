@@ -123,20 +123,20 @@ fn open_files(node: &str, facts: &NodeFacts) -> Option<Finding> {
 fn set_aside(node: &str, facts: &NodeFacts) -> Option<Finding> {
     let mut counters = facts.series("milena_set_aside_records_total");
     let what = if let Some(counter) = counters.find(|counter| counter.value > 0.0) {
-        let records = count(counter.value, "committed record");
+        let records = count(counter.value, "acknowledged record");
         format!("{node} has set aside {records} since its start")
     } else if facts
         .series("milena_set_aside_directories")
         .next()
         .is_some()
     {
-        format!("{node} keeps committed records that it set aside before its start")
+        format!("{node} keeps acknowledged records that it set aside before its start")
     } else {
         return None;
     };
 
-    let cause =
-        "a leader lacked them, as after an unclean election or with an old copy of a volume";
+    let cause = "a leader lacked them, as after an unclean election, with an old copy of a volume, or \
+         after it replaced a sick leader that took records with acks=1";
     let advice = "on that machine, `milena cluster aside list` finds them and `read` prints them; \
                   produce those that you need again, and remove the files";
     Some(Finding::warning("records-set-aside", what, advice).because(Some(cause.to_owned())))

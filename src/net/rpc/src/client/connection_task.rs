@@ -15,7 +15,6 @@ use milena_runtime::io::{self, AsyncReadExt};
 use milena_runtime::sync::{mpsc, oneshot};
 use milena_runtime::{BoxFuture, Connection, ReadHalf, Runtime, Shared, WriteHalf};
 use milena_types::Instant;
-use milena_wire::frame::LENGTH_BYTES;
 
 use super::Renewal;
 use super::{RpcClient, RpcConfig, RpcError, State};
@@ -342,10 +341,14 @@ impl ConnectionTask<'_> {
                 return Ok(progress);
             };
 
-            match read {
+            let read = match read {
                 Ok(0) => return Err(self.closed()),
-                Ok(read) => self.cutter.was_read(offered, read),
+                Ok(read) => read,
                 Err(error) => return Err(self.broken(&error)),
+            };
+            self.cutter.was_read(offered, read);
+            if let Some(traffic) = &self.config.traffic {
+                traffic.with_now(|traffic| traffic.response_bytes += read as u64);
             }
 
             progress = true;
@@ -373,7 +376,7 @@ impl ConnectionTask<'_> {
         }
 
         if let Some(traffic) = &self.config.traffic {
-            traffic.with_now(|traffic| traffic.count_response(LENGTH_BYTES + frame.len()));
+            traffic.with_now(|traffic| traffic.responses += 1);
         }
 
         self.is_in_use = self.is_in_use || self.is_established();

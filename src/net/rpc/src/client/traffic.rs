@@ -10,7 +10,7 @@ pub struct Traffic {
     pub request_bytes: u64,
     /// The responses that were received.
     pub responses: u64,
-    /// Their bytes.
+    /// Their bytes, including those of a response that is still arriving.
     pub response_bytes: u64,
 }
 
@@ -18,10 +18,5 @@ impl Traffic {
     pub(super) fn count_request(&mut self, bytes: usize) {
         self.requests += 1;
         self.request_bytes += bytes as u64;
-    }
-
-    pub(super) fn count_response(&mut self, bytes: usize) {
-        self.responses += 1;
-        self.response_bytes += bytes as u64;
     }
 }

@@ -91,7 +91,7 @@ pub async fn check_receivers(client: &Client, batch: &[PlannedMove]) -> Result<(
     let mut receivers = batch.iter().flat_map(PlannedMove::added);
     match receivers.find(|id| !open.contains(id)) {
         Some(id) => Err(Error::Refused(format!(
-            "broker {id} should get replicas, but it is down or cordoned"
+            "broker {id} should get replicas, but it is down, cordoned or sidelined"
         ))),
         None => Ok(()),
     }

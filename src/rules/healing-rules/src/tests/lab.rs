@@ -46,6 +46,11 @@ pub struct Lab {
     /// The brokers that report no usage.
     pub kafka: BTreeSet<i32>,
     pub sick: BTreeSet<NodeId>,
+    pub strained: BTreeMap<NodeId, u64>,
+    /// The number of logs that some brokers have set aside.
+    pub strays: BTreeMap<i32, usize>,
+    /// The bytes that each new replica has.
+    pub copied: u64,
     /// How much of the other files on each disk is about to be deleted, in replicas.
     pub deleted: u64,
     /// The size of each disk, and of the other files on some, in replicas.
@@ -75,6 +80,9 @@ impl Lab {
             running: BTreeSet::new(),
             kafka: BTreeSet::new(),
             sick: BTreeSet::new(),
+            strained: BTreeMap::new(),
+            strays: BTreeMap::new(),
+            copied: 0,
             deleted: 0,
             disk_size: 100,
             other_files: BTreeMap::new(),
@@ -257,6 +265,7 @@ impl Lab {
             image: self.image().clone(),
             attendance: self.attendance.clone(),
             sick: self.sick.clone(),
+            strained: self.strained.clone(),
             now: self.now.monotonic,
         };
         self.healer.round(&view, &Default::default())
@@ -284,6 +293,7 @@ impl Lab {
             let disk = DiskUsage {
                 total: self.disk_size * REPLICA_BYTES,
                 free: free * REPLICA_BYTES,
+                strays: self.strays.get(id).copied().unwrap_or(0),
                 deleted: self.deleted * REPLICA_BYTES,
                 ..Default::default()
             };
@@ -293,20 +303,23 @@ impl Lab {
         for topic in self.image().topics() {
             let mut sizes: BTreeMap<i32, Vec<(i32, u64)>> = BTreeMap::new();
             for (index, partition) in &topic.partitions {
-                for id in partition
-                    .replicas
-                    .iter()
-                    .filter(|id| !partition.adding.contains(id))
-                {
+                for id in &partition.replicas {
+                    let bytes = if partition.adding.contains(id) {
+                        self.copied
+                    } else {
+                        REPLICA_BYTES
+                    };
                     sizes
                         .entry(id.get())
                         .or_default()
-                        .push((index.get(), REPLICA_BYTES));
+                        .push((index.get(), bytes));
                 }
             }
             for (id, disk) in &mut disks {
                 let sizes = sizes.remove(id).unwrap_or_default();
-                disk.free = disk.free.saturating_sub(sizes.len() as u64 * REPLICA_BYTES);
+                disk.free = disk
+                    .free
+                    .saturating_sub(sizes.iter().map(|(_, bytes)| bytes).sum());
                 disk.topics.push((u128::from_be_bytes(topic.id.0), sizes));
             }
         }

@@ -49,14 +49,74 @@ fn an_absent_broker_is_replaced_in_its_rack_and_the_next_controller_cleans_up() 
 #[test]
 fn short_absences_do_not_add_up() {
     let mut lab = after_death("act", "abca", &[[1, 2, 3]]);
+    lab.copies = true;
     for _ in 0..3 {
         lab.run(25);
         lab.running.insert(1);
+        lab.pass(1);
         lab.pass(1);
         lab.running.remove(&1);
         lab.pass(2);
     }
     assert_eq!(lab.written, 0);
+}
+
+#[test]
+fn a_broker_that_always_ends_before_it_has_caught_up_is_replaced() {
+    let mut lab = after_death("act", "abca", &[[1, 2, 3]]);
+    for _ in 0..3 {
+        lab.running.remove(&1);
+        lab.pass(12);
+        lab.running.insert(1);
+        lab.run(1);
+    }
+    assert_eq!(lab.targets(), [[4, 2, 3]]);
+}
+
+#[test]
+fn an_absent_broker_with_nothing_to_copy_holds_up_no_other_repair() {
+    for stuck in [vec![1], vec![1, 2, 3, 4]] {
+        let mut lab = Lab::new("act", "aaaa");
+        lab.create("stuck", &[stuck]);
+        lab.create(TOPIC, &[[2, 3]]);
+        lab.run(3);
+
+        lab.running.retain(|id| *id > 2);
+        lab.run(35);
+        assert_eq!(lab.count_on(2), 0);
+    }
+}
+
+#[test]
+fn a_move_that_strains_its_target_slows_down_and_goes_on() {
+    let rate = |bytes: u64| format!("4 {}={bytes}", RATES[1]);
+    let mut lab = after_death("act", "aaaaa", &[[1, 2, 3]]);
+    lab.run(30);
+
+    lab.sick.insert(NodeId(4));
+    lab.strained.insert(NodeId(4), 8_000_000);
+    for _ in 0..100 {
+        lab.copied += 1_000;
+        lab.run(1);
+        assert_eq!(lab.targets(), [[4, 2, 3]]);
+    }
+    assert!(lab.leftovers().contains(&rate(6_000_000)));
+
+    // At that rate, it no longer gains on its producers.
+    lab.run(31);
+    assert!(lab.leftovers().contains(&rate(50_000_000)));
+}
+
+#[test]
+fn old_logs_that_keep_a_broker_empty_are_named() {
+    let mut lab = Lab::new("act", "aaaa");
+    lab.create(TOPIC, &[[1, 2, 3]; 20]);
+    lab.other_files.insert(4, 70);
+    lab.strays.insert(4, 15);
+    lab.run(40);
+
+    let problems = lab.status.problems.iter().map(|problem| &problem.id);
+    assert_eq!(Vec::from_iter(problems), ["new:4", "aside:4"]);
 }
 
 #[test]
@@ -138,7 +198,7 @@ fn a_move_whose_target_dies_is_cordoned_stays_sick_or_fills_gets_another() {
         assert_eq!(lab.targets(), [[4, 2, 3]]);
 
         trouble(&mut lab);
-        lab.run(33);
+        lab.run(63);
         assert_eq!(
             [1, 4, 5].map(|id| lab.count_on(id)),
             [0, 0, 1],

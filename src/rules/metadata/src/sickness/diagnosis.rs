@@ -1,5 +1,8 @@
 //! Compares the symptoms of all brokers, and says what is sick now. Unless a disk takes no writes,
 //! what most brokers suffer from is nobody's sickness: moving replicas would not help.
+//!
+//! **Busy is not sick.** Any disk keeps its callers waiting if it is given enough. So a disk is only
+//! compared with disks that were given about as much, or more. Without such a peer, it is busy.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -7,13 +10,16 @@ use std::time::Duration;
 
 use milena_types::Instant;
 
-use super::messages::{Sickness, Sidelined, Symptoms};
+use super::messages::{DiskSymptoms, Sickness, Sidelined, Symptoms};
 
-/// A disk whose probes are faster than this is never slow.
-const SLOW_MS_MIN: u64 = 200;
-/// A disk is slow if its best probe takes this many times as long as the worst of a usual peer.
-/// When all disks slow down at once, each has a bad probe long before any has only bad ones.
-const SLOW_FACTOR: u64 = 8;
+/// A disk is far slower than another if its calls take so many times as long, and if it has waited
+/// so many times as much. When all disks slow down at once, their waits grow together.
+const DELAY_FACTOR: u64 = 8;
+const WAIT_FACTOR: u64 = 4;
+/// So many bytes per second keep no sound disk busy.
+const LIGHT_LOAD: u64 = 256 << 10;
+/// A call that has not ended after this time is more than slow.
+const STOPPED_MS: u64 = 10_000;
 /// An older report does not show that a peer is well now.
 const FRESH: Duration = Duration::from_secs(1);
 /// The ends of broken links report them at slightly different times. Blaming a broker for the first
@@ -40,25 +46,37 @@ pub(super) struct Report {
 pub(super) type Reports = BTreeMap<i32, Report>;
 
 pub(super) fn diagnose(reports: &Reports, now: Instant) -> Vec<Sidelined> {
-    let mut sick = sick_disks(reports, now);
+    let mut sick = Vec::new();
+    let mut blocked = Vec::new();
+    let mut without_metadata = Vec::new();
+    for (&broker, Report { symptoms, .. }) in reports {
+        let mut is_busy = false;
+        for disk in &symptoms.disks {
+            match disk_sickness(reports, broker, disk, now) {
+                Some(sickness) => sick.push(Sidelined {
+                    broker,
+                    directory: Some(disk.directory),
+                    sickness,
+                    may_be_slow: may_be_slow(disk),
+                }),
+                None => is_busy |= disk.is_hung,
+            }
+        }
 
-    let brokers_with = |has_symptom: fn(&Symptoms) -> bool| {
-        let affected = reports
-            .iter()
-            .filter(|(_, report)| has_symptom(&report.symptoms));
-        Vec::from_iter(affected.map(|(broker, _)| *broker))
-    };
+        if symptoms.is_blocked {
+            blocked.push(broker);
+        }
+        // The metadata log waits for a busy disk like any other log.
+        if symptoms.misses_metadata && !is_busy {
+            without_metadata.push(broker);
+        }
+    }
+
     // If a broker has several of these, the verdict names the last one.
     let whole_brokers = [
-        (
-            Sickness::Blocked,
-            brokers_with(|symptoms| symptoms.is_blocked),
-        ),
+        (Sickness::Blocked, blocked),
         (Sickness::Unreachable, cut_off(reports, now)),
-        (
-            Sickness::MissesMetadata,
-            brokers_with(|symptoms| symptoms.misses_metadata),
-        ),
+        (Sickness::MissesMetadata, without_metadata),
     ];
 
     for (sickness, brokers) in whole_brokers {
@@ -70,54 +88,61 @@ pub(super) fn diagnose(reports: &Reports, now: Instant) -> Vec<Sidelined> {
                 broker,
                 directory: None,
                 sickness,
+                may_be_slow: reports[&broker].symptoms.disks.iter().any(may_be_slow),
             });
         }
     }
     sick
 }
 
-fn sick_disks(reports: &Reports, now: Instant) -> Vec<Sidelined> {
-    let mut sick = Vec::new();
-    for (&broker, report) in reports {
-        for disk in &report.symptoms.disks {
-            let is_far_slower = disk.fastest_ms >= SLOW_MS_MIN
-                && usual_probe_ms(reports, broker, disk.is_hung, now)
-                    .is_some_and(|usual| disk.fastest_ms / SLOW_FACTOR >= usual);
-
-            let sickness = if disk.is_full {
-                Sickness::Full
-            } else if !is_far_slower {
-                continue;
-            } else if disk.is_hung {
-                Sickness::Hung
-            } else {
-                Sickness::Slow
-            };
-            sick.push(Sidelined {
-                broker,
-                directory: Some(disk.directory),
-                sickness,
-            });
-        }
-    }
-    sick
+fn may_be_slow(disk: &DiskSymptoms) -> bool {
+    disk.is_hung && !disk.is_full && disk.delay_ms < STOPPED_MS
 }
 
-/// The median of the slowest probes on the disks of all brokers but `except`.
-fn usual_probe_ms(reports: &Reports, except: i32, is_hung: bool, now: Instant) -> Option<u64> {
-    let mut times = Vec::new();
-    for (&broker, report) in reports {
-        if broker != except && now.since(report.received) <= FRESH {
-            let probed = report.symptoms.disks.iter().filter(|disk| !disk.is_full);
-            times.extend(probed.map(|disk| disk.slowest_ms));
-        }
+fn disk_sickness(
+    reports: &Reports,
+    broker: i32,
+    disk: &DiskSymptoms,
+    now: Instant,
+) -> Option<Sickness> {
+    if disk.is_full {
+        return Some(Sickness::Full);
+    }
+    if !disk.is_strained() {
+        return None;
     }
 
-    // Of two middle values, a hung disk is compared with the better one: it stops its partitions,
-    // so a second sick disk must not excuse it.
-    let middle = times.len().saturating_sub(usize::from(is_hung)) / 2;
-    times.sort_unstable();
-    times.get(middle).copied()
+    // Load slows a disk down long before it stops it. So if one stall is most of all waits, a peer
+    // with less load is enough, and the busiest disk of a cluster can be found to hang.
+    let hangs = disk.is_hung || disk.is_unreadable;
+    let load_needed = if disk.load <= LIGHT_LOAD {
+        0
+    } else if hangs && disk.delay_ms >= disk.waited_ms / 2 {
+        disk.load / 2
+    } else {
+        disk.load / 4 * 3
+    };
+
+    let (better, alike): (Vec<&DiskSymptoms>, Vec<&DiskSymptoms>) = reports
+        .iter()
+        .filter(|(id, report)| **id != broker && now.since(report.received) <= FRESH)
+        .flat_map(|(_, report)| &report.symptoms.disks)
+        .filter(|peer| !peer.is_full && peer.load >= load_needed)
+        .partition(|peer| {
+            peer.delay_ms <= disk.delay_ms / DELAY_FACTOR
+                && peer.waited_ms <= disk.waited_ms / WAIT_FACTOR
+        });
+
+    // A disk that hangs stops its partitions, so a second sick disk must not excuse it.
+    if better.is_empty() || better.len() < alike.len() {
+        None
+    } else if disk.is_hung {
+        Some(Sickness::Hung)
+    } else if disk.is_unreadable {
+        Some(Sickness::Unreadable)
+    } else {
+        (better.len() > alike.len()).then_some(Sickness::Slow)
+    }
 }
 
 /// A few brokers without which no link between a follower and its leader is broken.

@@ -11,7 +11,7 @@ use crate::image::Partition;
 pub(crate) enum Fitness {
     /// An ISR with this replica commits nothing.
     Stopped,
-    /// It is slow, or on probation.
+    /// It takes records, but is slow, cannot read old ones, or is on probation.
     Weak,
     Healthy,
 }
@@ -42,7 +42,8 @@ pub(crate) fn fitness(all: &[Sidelined], partition: &Partition, broker: NodeId) 
 
         worst = worst.min(match sidelined.sickness {
             _ if !is_affected => Fitness::Healthy,
-            Sickness::Slow | Sickness::Recovering => Fitness::Weak,
+            _ if sidelined.may_be_slow => Fitness::Weak,
+            Sickness::Slow | Sickness::Unreadable | Sickness::Recovering => Fitness::Weak,
             _ => Fitness::Stopped,
         });
     }

@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::heartbeat_tags::{self, SICKNESS};
 
+/// A disk with a shorter delay is never slow.
+const STRAINED_MS: u64 = 200;
+
 /// What a broker has observed.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -31,7 +34,7 @@ pub struct Symptoms {
     pub claims: Vec<LeaderClaim>,
 }
 
-/// The results of a directory's recent probes. A probe writes and syncs one block.
+/// How a directory has lately got on with its reads, writes and syncs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DiskSymptoms {
@@ -39,12 +42,18 @@ pub struct DiskSymptoms {
     pub directory: [u8; 16],
     /// Whether it has no room for records.
     pub is_full: bool,
-    /// Whether no probe has ended lately.
+    /// Whether no write or no sync has ended lately, although some are running.
     pub is_hung: bool,
-    /// The milliseconds of the fastest probe; on a disk that hangs, of the running one.
-    pub fastest_ms: u64,
-    /// The milliseconds of the slowest probe, including the running one.
-    pub slowest_ms: u64,
+    /// The same for reads.
+    pub is_unreadable: bool,
+    /// How long its calls keep taking, in milliseconds. A single long call does not raise this.
+    #[serde(rename = "fastest_ms")]
+    pub delay_ms: u64,
+    /// The milliseconds in about the last half minute for which it made no progress.
+    #[serde(rename = "slowest_ms")]
+    pub waited_ms: u64,
+    /// The most bytes per second that it was given in that time.
+    pub load: u64,
 }
 
 /// A broker's belief that it leads a partition.
@@ -79,6 +88,20 @@ pub struct Sidelined {
     pub directory: Option<[u8; 16]>,
     /// The reason.
     pub sickness: Sickness,
+    /// Whether the cause is a call to a disk that may yet turn out to be only slow.
+    #[serde(default)]
+    pub may_be_slow: bool,
+}
+
+/// What tools are told about a broker.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct BrokerCondition {
+    /// Its id.
+    pub broker: i32,
+    /// Whether an operator keeps new partitions away from it.
+    pub is_cordoned: bool,
+    /// Why some or all of its replicas are sidelined.
+    pub sickness: Option<Sickness>,
 }
 
 /// Why replicas cannot do their work.
@@ -90,6 +113,8 @@ pub enum Sickness {
     Hung,
     /// The disk is far slower than those of other brokers.
     Slow,
+    /// Reads of the disk hang, and it takes writes.
+    Unreadable,
     /// Replication between the broker and others fails, in either direction.
     Unreachable,
     /// The broker cannot store new metadata.
@@ -115,6 +140,13 @@ impl Symptoms {
     }
 }
 
+impl DiskSymptoms {
+    /// Whether it keeps its callers waiting, be it sick or only busy.
+    pub fn is_strained(&self) -> bool {
+        self.delay_ms >= STRAINED_MS
+    }
+}
+
 impl Verdict {
     /// `None` if the controller gives none.
     pub fn of(answer: &BrokerHeartbeatResponse) -> Option<Verdict> {
@@ -133,6 +165,7 @@ impl Sickness {
             Sickness::Full => format!("the disk of {disk} is full"),
             Sickness::Hung => format!("the disk of {disk} hangs"),
             Sickness::Slow => format!("the disk of {disk} is far slower than those of its peers"),
+            Sickness::Unreadable => format!("the disk of {disk} hangs in reads"),
             Sickness::Unreachable => "connections between it and other brokers fail".to_owned(),
             Sickness::MissesMetadata => "the disk of its metadata log takes no writes".to_owned(),
             Sickness::Blocked => "its threads for clients and replication are blocked".to_owned(),

@@ -8,6 +8,9 @@
 //! 4. `decide/partitions/sideline.rs` changes the partitions, and the answer to each heartbeat
 //!    carries the [`Verdict`].
 //!
+//! This is the only judgement of health. Placement, elections of preferred leaders and healing read
+//! it in the controller, and tools get it from any broker as a [`BrokerCondition`].
+//!
 //! All of this is soft state. The metadata log gets only ordinary changes of partitions, so no
 //! mistake here can lose a committed record.
 
@@ -18,5 +21,7 @@ mod sidelines;
 
 pub use fitness::is_kept_out;
 pub(crate) use fitness::{Fitness, fitness};
-pub use messages::{DiskSymptoms, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict};
+pub use messages::{
+    BrokerCondition, DiskSymptoms, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict,
+};
 pub(crate) use sidelines::Sidelines;

@@ -131,6 +131,35 @@ impl Sidelines {
         &self.current
     }
 
+    /// Whether any replicas of `broker` are sidelined.
+    pub(crate) fn contains(&self, broker: NodeId) -> bool {
+        self.current
+            .iter()
+            .any(|sidelined| sidelined.broker == broker.get())
+    }
+
+    /// The brokers with a disk that is at its limit, and the bytes per second that it was given.
+    pub(crate) fn strained(&self) -> BTreeMap<NodeId, u64> {
+        let mut strained = BTreeMap::new();
+        for (&broker, report) in &self.reports {
+            let disks = report
+                .symptoms
+                .disks
+                .iter()
+                .filter(|disk| disk.is_strained());
+            strained.extend(disks.map(|disk| (NodeId(broker), disk.load)));
+        }
+        strained
+    }
+
+    /// Whether `leader` would delete records that it has acknowledged alone, if it were replaced
+    /// now. It sets them aside once it knows that it is sidelined, which its claims show.
+    pub(crate) fn is_unprepared(&self, leader: NodeId) -> bool {
+        self.reports.get(&leader.get()).is_some_and(|report| {
+            report.symptoms.acknowledges_alone && report.symptoms.claims.is_empty()
+        })
+    }
+
     /// How many replicas the leaders of `topic` need in their ISRs. In a cluster without eligible
     /// leader replicas, each broker can have its own default, and the highest one counts.
     pub(crate) fn replicas_needed(&self, image: &Image, topic: &str) -> usize {

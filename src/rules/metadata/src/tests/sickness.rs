@@ -11,8 +11,13 @@ enum Health {
     Well,
     Full,
     Hung,
-    /// The milliseconds of its fastest and slowest probe.
-    Probes(u64, u64),
+    /// The milliseconds of its delay and of its waits.
+    Calls(u64, u64),
+    /// The megabytes per second that its disk was given, in this state.
+    Loaded(u64, &'static Health),
+    /// Its disk, which has the metadata log, has just begun to hang.
+    Stalled,
+    Unreadable,
     CannotReach(&'static [i32]),
     MissesMetadata,
     Blocked,
@@ -21,7 +26,7 @@ enum Health {
 }
 use Health::*;
 
-const SLOW: Health = Probes(900, 1_000);
+const SLOW: Health = Calls(900, 1_000);
 
 fn symptoms(broker: i32, health: Health) -> Symptoms {
     let mut symptoms = Symptoms::default();
@@ -32,15 +37,31 @@ fn symptoms(broker: i32, health: Health) -> Symptoms {
     match health {
         Well | Paused => {}
         AcknowledgesAlone => symptoms.acknowledges_alone = true,
+        Loaded(megabytes, health) => {
+            symptoms = self::symptoms(broker, *health);
+            disk = symptoms.disks.remove(0);
+            disk.load = megabytes << 20;
+        }
+        Stalled => {
+            symptoms.misses_metadata = true;
+            disk.is_hung = true;
+            disk.delay_ms = 4_000;
+            disk.waited_ms = 4_000;
+        }
+        Unreadable => {
+            disk.is_unreadable = true;
+            disk.delay_ms = 60_000;
+            disk.waited_ms = 60_000;
+        }
         Full => disk.is_full = true,
         Hung => {
             disk.is_hung = true;
-            disk.fastest_ms = 3_000;
-            disk.slowest_ms = 3_000;
+            disk.delay_ms = 10_000;
+            disk.waited_ms = 10_000;
         }
-        Probes(fastest, slowest) => {
-            disk.fastest_ms = fastest;
-            disk.slowest_ms = slowest;
+        Calls(delay, waited) => {
+            disk.delay_ms = delay;
+            disk.waited_ms = waited;
         }
         CannotReach(peers) => symptoms.unreachable = peers.to_vec(),
         MissesMetadata => symptoms.misses_metadata = true,
@@ -104,6 +125,17 @@ fn a_sick_replica_leaves_only_if_enough_others_are_better() {
         ([Full, SLOW, Well], 2, &[2, 3]),
         ([Hung, SLOW, Well], 2, &[2, 3]),
         ([Well, Well, Blocked], 1, &[1, 2]),
+        ([Unreadable, Well, Well], 2, &[2, 3]),
+        ([Loaded(10, &SLOW), Loaded(9, &Well), Well], 2, &[2, 3]),
+        ([Loaded(10, &Stalled), Loaded(6, &Well), Well], 2, &[2, 3]),
+        // It is busy.
+        ([Loaded(10, &SLOW), Loaded(6, &Well), Well], 1, &[1, 2, 3]),
+        ([Loaded(10, &Stalled), Well, Well], 1, &[1, 2, 3]),
+        (
+            [Loaded(10, &Stalled), Loaded(10, &SLOW), Well],
+            1,
+            &[1, 2, 3],
+        ),
         // Nothing would be gained.
         ([Blocked, Blocked, Well], 1, &[1, 2, 3]),
         ([Hung, Hung, Hung], 1, &[1, 2, 3]),
@@ -119,10 +151,10 @@ fn a_sick_replica_leaves_only_if_enough_others_are_better() {
             &[1, 2, 3],
         ),
         // The others have just begun to be slow.
-        ([SLOW, Probes(1, 900), Probes(1, 900)], 1, &[1, 2, 3]),
-        // One slow probe, and a disk that is merely slower.
-        ([Probes(1, 5_000), Well, Well], 1, &[1, 2, 3]),
-        ([Probes(150, 150), Well, Well], 1, &[1, 2, 3]),
+        ([SLOW, Calls(1, 900), Calls(1, 900)], 1, &[1, 2, 3]),
+        // One slow call, and a disk that is merely slower.
+        ([Calls(1, 5_000), Well, Well], 1, &[1, 2, 3]),
+        ([Calls(150, 150), Well, Well], 1, &[1, 2, 3]),
     ];
 
     for &(health, leader, isr) in cases {
@@ -259,7 +291,18 @@ fn a_leader_that_acknowledges_alone_outlasts_a_short_network_fault() {
     world.live(12, cut_off);
     assert_eq!(world.leader_and_isr(), (1, vec![1, 2, 3]));
 
+    // Its claims show that it has heard the verdict, and will set those records aside.
     world.live(2, cut_off);
+    assert_eq!(world.leader_and_isr(), (1, vec![1, 2, 3]));
+
+    let mut prepared = symptoms(1, AcknowledgesAlone);
+    prepared.claims.push(LeaderClaim {
+        topic: world.controller.image().topic("t").unwrap().id.0,
+        partition: 0,
+        epoch: 0,
+    });
+    world.pass(2 * INTERVAL);
+    world.report(1, &prepared);
     assert_eq!(world.leader_and_isr(), (2, vec![2, 3]));
 }
 
@@ -286,4 +329,39 @@ fn a_slow_leader_of_two_replicas_hands_over_and_stays_in_sync() {
     world.live(3, [SLOW, Well, Well]);
     assert_eq!(world.partition("pair", 0).leader, Some(NodeId(3)));
     assert_eq!(world.partition("pair", 0).isr, [NodeId(1), NodeId(3)]);
+}
+
+#[test]
+fn the_second_copy_leaves_only_when_it_is_more_than_slow() {
+    for (health, isr_size) in [(Stalled, 2), (Unreadable, 2), (Hung, 1)] {
+        let mut world = World::of_three();
+        world.create(vec![assigned("pair", &[(0, &[1, 3])])]);
+        world.live(3, [health, Well, Well]);
+
+        let partition = world.partition("pair", 0);
+        assert_eq!(partition.leader, Some(NodeId(3)), "{health:?}");
+        assert_eq!(partition.isr.len(), isr_size, "{health:?}");
+    }
+}
+
+#[test]
+fn a_sick_broker_gets_only_the_new_replicas_that_need_it_and_leads_none() {
+    for replication_factor in 1..=3 {
+        let mut world = World::of_three();
+        world.live(1, [Well, Well, Full]);
+
+        let mut topic = assigned("new", &[]);
+        topic.num_partitions = 6;
+        topic.replication_factor = replication_factor;
+        world.create(vec![topic]);
+
+        for index in 0..6 {
+            let partition = world.partition("new", index);
+            assert_ne!(partition.leader, Some(NodeId(3)));
+            assert_eq!(
+                partition.replicas.contains(&NodeId(3)),
+                replication_factor == 3
+            );
+        }
+    }
 }

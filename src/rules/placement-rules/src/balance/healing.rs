@@ -291,7 +291,12 @@ impl Planner<'_> {
         let mut sources_of = BTreeMap::new();
         for broker in new {
             let slot = &self.layout.brokers[broker];
-            if slot.room < 0 {
+            let sizes = self
+                .layout
+                .partitions
+                .iter()
+                .map(|partition| partition.bytes);
+            if slot.room < i128::from(sizes.min().unwrap_or(0)) {
                 self.plan.without_room.insert(Cause::NewBroker(slot.id));
             } else {
                 sources_of.insert(broker, others.clone());

@@ -34,6 +34,8 @@ pub struct LogDirectories {
     cordoned: Shared<BTreeSet<DirectoryId>>,
     /// Wakes the task that reports them.
     cordons_changed: Arc<Notify>,
+    /// The directories that the controller finds sick.
+    pub(crate) sidelined: Shared<BTreeSet<DirectoryId>>,
     /// The directories that operators have asked for, for replicas that this node does not have yet.
     preferred: Shared<BTreeMap<TopicPartition, DirectoryId>>,
     /// Why the node must stop, if the reason is not a log directory.
@@ -70,6 +72,7 @@ impl LogDirectories {
             failed,
             cordoned: runtime.shared(BTreeSet::new()),
             cordons_changed: Arc::new(Notify::new()),
+            sidelined: runtime.shared(BTreeSet::new()),
             preferred: runtime.shared(BTreeMap::new()),
             end: runtime.shared(None),
         }
@@ -225,10 +228,11 @@ impl LogDirectories {
     }
 
     /// Chooses the directory of a new log, and counts the log: the one that it is `assigned` to,
-    /// otherwise the first of those with the fewest logs, as in Kafka. Cordoned directories are
-    /// used only if no other works. `None` if none works.
+    /// otherwise the first of those with the fewest logs, as in Kafka. Cordoned and sick directories
+    /// are used only if no other works. `None` if none works.
     pub fn place(&self, assigned: Option<DirectoryId>) -> Option<LogDirectory> {
         let cordoned = self.cordoned.with_now(|cordoned| cordoned.clone());
+        let sidelined = self.sidelined.with_now(|sidelined| sidelined.clone());
         self.logs.with_now(|logs| {
             let working =
                 self.all.iter().enumerate().filter(|(_, directory)| {
@@ -237,8 +241,9 @@ impl LogDirectories {
             let (index, chosen) = working.min_by_key(|(index, directory)| {
                 let is_unassigned = assigned != Some(directory.id());
                 let is_cordoned = cordoned.contains(&directory.id());
+                let is_sick = sidelined.contains(&directory.id());
                 // `false` sorts first, so this is the order of preference.
-                (is_unassigned, is_cordoned, logs[*index], *index)
+                (is_unassigned, is_cordoned, is_sick, logs[*index], *index)
             })?;
 
             logs[index] += 1;

@@ -51,7 +51,7 @@ const FAILED_ISR_UPDATES: Metric = Metric::counter(
 );
 const SET_ASIDE: Metric = Metric::counter(
     "milena_set_aside_records_total",
-    "Committed offsets that replicas on this broker have set aside, since their leader lacked them.",
+    "Acknowledged offsets that replicas on this broker have set aside, since their leader lacked them.",
 );
 
 const LOG_SIZE: Metric = Metric::gauge("kafka_log_log_size", "The bytes in the log of a replica.");

@@ -76,7 +76,7 @@ impl Partition {
         verification: Option<Verification>,
         request: Option<&Request>,
     ) -> Result<Appended, Refused> {
-        if acks != Acks::All && self.state.with(|state| state.isr_size() > Some(1)).await {
+        if acks != Acks::All && self.state.with(|state| state.note_lone_append()).await {
             self.services.counters.lone_appends.inc();
         }
 

@@ -10,10 +10,33 @@ use milena_runtime::sync::OwnedMutexGuard;
 use milena_runtime::{Lane, select};
 use milena_types::{ErrorCode, LeaderEpoch};
 
-use crate::partition::Partition;
 use crate::partition::refused::Refused;
+use crate::partition::{Partition, State};
+
+impl State {
+    /// Notes an append that waits for no follower. Returns whether a follower could take over.
+    pub(super) fn note_lone_append(&mut self) -> bool {
+        self.lone_append_in = Some(self.replica.leader_epoch());
+        self.isr_size() > Some(1)
+    }
+}
 
 impl Partition {
+    /// Notes that the controller may replace this leader, because its broker is sick.
+    pub(crate) fn expect_replacement(&self) {
+        self.state
+            .with_now(|state| state.sidelined_in = Some(state.replica.leader_epoch()));
+    }
+
+    /// Whether `log` ends with an epoch in which this broker acknowledged records alone, and was
+    /// sidelined. Apache Kafka would have kept that leader, and with it those records.
+    pub(crate) fn was_replaced_early(&self, log: &Log) -> bool {
+        let last = log.latest_epoch();
+        self.state.with_now(|state| {
+            last.is_some() && state.lone_append_in == last && state.sidelined_in >= last
+        })
+    }
+
     /// The controller has said that the leader epoch `ended` is over. An append may still complete
     /// in that epoch, like on any leader that has not heard the news, but it is not acknowledged.
     pub(crate) async fn depose(&self, ended: LeaderEpoch) {

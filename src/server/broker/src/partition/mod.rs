@@ -147,6 +147,10 @@ pub(crate) struct State {
     source_start: Offset,
     /// The last leader epoch that ended without the writer.
     deposed_in: Option<LeaderEpoch>,
+    /// The last leader epoch with an append that did not wait for the followers in the ISR.
+    lone_append_in: Option<LeaderEpoch>,
+    /// The last leader epoch in which this broker was sidelined.
+    sidelined_in: Option<LeaderEpoch>,
     /// The replicas outside the ISR that have all committed records (KIP-966).
     pub(crate) elr: Vec<NodeId>,
 }
@@ -271,6 +275,8 @@ impl Partition {
             copy: CopyRules::NONE,
             source_start: Offset::ZERO,
             deposed_in: None,
+            lone_append_in: None,
+            sidelined_in: None,
             elr: Vec::new(),
         };
 

@@ -228,7 +228,7 @@ impl StrayLogs {
             RootEntry::Stray if names::is_rescue_dir(&dir) => {
                 tracing::warn!(
                     directory,
-                    "`{dir}` may have the last copy of committed records that a leader lacked: \
+                    "`{dir}` may have the last copy of acknowledged records that a leader lacked: \
                      `milena cluster aside read` prints them"
                 );
                 Outcome::Left

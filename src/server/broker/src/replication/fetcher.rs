@@ -472,8 +472,8 @@ async fn connect(
     let server = &context.config.server;
     let listener = server.inter_broker_listener_name.as_str();
     let snapshot = context.metadata.snapshot().await;
-    let leader = snapshot.image.broker(leader);
-    let endpoint = leader.and_then(|leader| leader.endpoint(listener)).cloned();
+    let broker = snapshot.image.broker(leader);
+    let endpoint = broker.and_then(|broker| broker.endpoint(listener)).cloned();
     let endpoint = endpoint.ok_or_else(|| FetchError::NoAddress(listener.to_owned()))?;
 
     let config = RpcConfig {
@@ -482,6 +482,7 @@ async fn connect(
         request_timeout: server.replication.socket_timeout + server.replication.fetch_wait_max,
         lane: Lane::Data,
         security: context.config.inter_broker.clone(),
+        traffic: Some(context.peers.traffic(leader)),
         ..RpcConfig::new(&format!("broker-{}-fetcher", server.node_id))
     };
 

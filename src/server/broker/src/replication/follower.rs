@@ -291,7 +291,8 @@ impl Partition {
     }
 
     /// Truncates the log to `to`. The leader's log starts at `leader_start`. Committed records are
-    /// set aside if this log `may_be_last_copy` of them.
+    /// set aside if this log `may_be_last_copy` of them, and so is what a sidelined leader has
+    /// acknowledged alone.
     async fn truncate(
         self: &Arc<Partition>,
         writer: &mut Option<Log>,
@@ -315,8 +316,16 @@ impl Partition {
             .state
             .with(|state| state.replica.high_watermark())
             .await;
-        let committed = to.max(leader_start).max(log.local_start())..high_watermark.offset();
-        let removal = if committed.is_empty() || !may_be_last_copy {
+        let first = to.max(leader_start).max(log.local_start());
+        let has_committed = may_be_last_copy && first < high_watermark.offset();
+        let acknowledged = if self.was_replaced_early(log) {
+            first..log.log_end_offset().offset()
+        } else if has_committed {
+            first..high_watermark.offset()
+        } else {
+            first..first
+        };
+        let removal = if acknowledged.is_empty() {
             Removal::Delete
         } else {
             Removal::SetAside
@@ -329,7 +338,8 @@ impl Partition {
         };
 
         if removal == Removal::SetAside && next == NextStep::Fetch {
-            self.report_set_aside(committed);
+            sometimes!("a follower set committed records aside", has_committed);
+            self.report_set_aside(acknowledged);
             self.rescue_aside_files().await;
         }
         next
@@ -357,17 +367,16 @@ impl Partition {
         directory.note_rescue(to);
     }
 
-    fn report_set_aside(&self, committed: Range<Offset>) {
-        sometimes!("a follower set committed records aside");
-        let count = committed.end.get().abs_diff(committed.start.get());
+    fn report_set_aside(&self, offsets: Range<Offset>) {
+        let count = offsets.end.get().abs_diff(offsets.start.get());
         self.services.counters.set_aside_records.inc_by(count);
 
         tracing::error!(
             partition = %self.name,
-            first = %committed.start,
-            last = %committed.end.plus(-1),
+            first = %offsets.start,
+            last = %offsets.end.plus(-1),
             directory = self.directory().disk().path(),
-            "committed records were set aside, because the leader's log does not confirm them: \
+            "acknowledged records were set aside, because the leader's log does not confirm them: \
              `milena cluster aside` finds and prints them"
         );
     }

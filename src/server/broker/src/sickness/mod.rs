@@ -2,10 +2,9 @@
 //! follows the controller's verdict. The rule is in `sickness` of `milena-metadata`. Only the
 //! probes wait for a disk or a peer.
 
-mod disk_probe;
-mod lane_probe;
+mod disk_watch;
 pub(crate) mod peer_probes;
-mod probe_times;
+mod progress;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -13,10 +12,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_history::EventKind;
-use milena_metadata::{LeaderClaim, Sickness, Sidelined, Symptoms, Verdict};
+use milena_metadata::{BrokerCondition, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict};
 use milena_metrics::{Metric, Report};
 use milena_rpc::ConnectionInfo;
-use milena_runtime::{Runtime, Shared};
+use milena_runtime::{Lane, Meter, Runtime, Shared};
 use milena_types::{Instant, LeaderEpoch, NodeId, PartitionIndex, TopicIdPartition, Uuid};
 
 use crate::broker_config::BrokerConfig;
@@ -26,9 +25,9 @@ use crate::partition::counters::PartitionCounters;
 use crate::recorder::Recorder;
 use crate::registration::Registration;
 use crate::snapshot::Hosted;
-use disk_probe::DiskProbe;
-use lane_probe::LaneProbe;
+use disk_watch::DiskWatch;
 use peer_probes::PeerProbes;
+use progress::Progress;
 
 /// On a sick disk, metadata that has not arrived within this time will not come soon.
 const METADATA_DELAY_MAX: Duration = Duration::from_secs(1);
@@ -42,9 +41,9 @@ const SIDELINED: Metric = Metric::gauge(
     "milena_broker_sidelined",
     "Whether replicas of this broker are kept out of their ISRs, since it or a disk is sick.",
 );
-const PROBE: Metric = Metric::gauge(
+const DELAY: Metric = Metric::gauge(
     "milena_disk_probe_seconds",
-    "The shortest recent write and sync of one block; 0 while there is no other broker.",
+    "How long the reads, writes or syncs of a disk keep taking; a single long one does not count.",
 );
 
 /// Watches this broker's disks, threads and peers.
@@ -53,10 +52,13 @@ pub(crate) struct SicknessWatch {
     node: NodeId,
     metadata: MetadataView,
     recorder: Recorder,
+    directories: LogDirectories,
     /// Empty if `milena.replica.sick.time.ms` turns the reports off.
-    disks: Vec<DiskProbe>,
+    disks: Vec<DiskWatch>,
+    /// The waits of empty tasks for the data lane.
+    lane_tasks: Meter,
     /// `None` if the reports are off.
-    lane: Option<LaneProbe>,
+    lane: Option<Shared<Progress>>,
     pub(crate) peers: PeerProbes,
     /// `min.insync.replicas` in the settings that this broker started with.
     min_insync_replicas: usize,
@@ -82,17 +84,20 @@ impl SicknessWatch {
         let mut disks = Vec::new();
         if let Some(sick_time) = sick_time {
             for directory in directories.all() {
-                disks.push(DiskProbe::new(runtime, directory, sick_time));
+                disks.extend(DiskWatch::new(runtime, directory, sick_time));
             }
         }
 
+        let clock = runtime.clock.clone();
         SicknessWatch {
             runtime: runtime.clone(),
             node: config.server.node_id,
             metadata: metadata.clone(),
             recorder: recorder.clone(),
+            directories: directories.clone(),
             disks,
-            lane: sick_time.map(|sick_time| LaneProbe::new(runtime, sick_time)),
+            lane_tasks: Meter::new(move || clock.now()),
+            lane: sick_time.map(|sick_time| runtime.shared(Progress::new(sick_time))),
             peers: PeerProbes::new(runtime, config, metadata),
             min_insync_replicas: config
                 .server
@@ -118,26 +123,27 @@ impl SicknessWatch {
     /// What the next heartbeat reports. `None` if reports are off, or there is no other broker.
     pub(crate) async fn symptoms(&self) -> Option<Symptoms> {
         let lane = self.lane.as_ref()?;
+        self.disks.iter().for_each(DiskWatch::read_meters);
         let is_alone = self.metadata.snapshot_now().image.brokers().count() < 2;
         if is_alone {
             return None;
         }
 
         let mut symptoms = Symptoms {
-            is_blocked: lane.check().await,
+            is_blocked: self.is_blocked(lane).await,
             unreachable: self.peers.unreachable(),
             acknowledges_alone: self.acknowledges_alone(),
             min_insync_replicas: self.min_insync_replicas,
             ..Symptoms::default()
         };
-        for probe in &self.disks {
-            let role = probe.directory.role();
-            let disk = probe.symptoms();
+        for watch in &self.disks {
+            let role = watch.directory.role();
+            let disk = watch.symptoms();
             if role.metadata && (disk.is_hung || disk.is_full) {
                 symptoms.is_metadata_disk_sick = true;
                 symptoms.misses_metadata = self.is_metadata_late();
             }
-            if role.partitions && !probe.directory.has_failed() {
+            if role.partitions && !watch.directory.has_failed() {
                 symptoms.disks.push(disk);
             }
         }
@@ -160,6 +166,13 @@ impl SicknessWatch {
         let after = self.own_sidelined();
         if after != before {
             self.record(&after);
+
+            let ids = after
+                .iter()
+                .filter_map(|case| case.directory)
+                .map(Uuid)
+                .collect();
+            self.directories.sidelined.with(|sick| *sick = ids).await;
         }
 
         let applied = self.metadata.offset().get();
@@ -212,15 +225,51 @@ impl SicknessWatch {
 
     pub(crate) fn report_metrics(&self, report: &mut Report) {
         report.add(&SIDELINED, &[], !self.own_sidelined().is_empty());
-        for probe in self
+        for watch in self
             .disks
             .iter()
-            .filter(|probe| !probe.directory.has_failed())
+            .filter(|watch| !watch.directory.has_failed())
         {
-            let labels = [("directory", probe.directory.disk().path())];
-            let fastest = Duration::from_millis(probe.symptoms().fastest_ms);
-            report.add(&PROBE, &labels, fastest.as_secs_f64());
+            let labels = [("directory", watch.directory.disk().path())];
+            let delay = Duration::from_millis(watch.symptoms().delay_ms);
+            report.add(&DELAY, &labels, delay.as_secs_f64());
         }
+    }
+
+    /// What tools are told about each broker.
+    pub(crate) fn conditions(&self) -> Vec<BrokerCondition> {
+        let snapshot = self.metadata.snapshot_now();
+        let sidelined = self.metadata.sidelined();
+
+        let mut conditions = Vec::new();
+        for broker in snapshot.image.brokers() {
+            let own = sidelined
+                .iter()
+                .filter(|case| case.broker == broker.id.get());
+            let sicknesses = own.map(|case| case.sickness);
+            conditions.push(BrokerCondition {
+                broker: broker.id.get(),
+                is_cordoned: snapshot.image.is_cordoned(broker.id) || !broker.takes_partitions(),
+                sickness: sicknesses.min_by_key(|sickness| *sickness == Sickness::Recovering),
+            });
+        }
+        conditions
+    }
+
+    /// Whether the data lane starts no tasks. Peers notice that only if they fetch from this broker.
+    async fn is_blocked(&self, lane: &Shared<Progress>) -> bool {
+        let reading = self.lane_tasks.take();
+        if reading.stalled.is_zero() {
+            let wait = self.lane_tasks.begin(0);
+            self.runtime
+                .spawn(Lane::Data, "lane-probe", async move { drop(wait) });
+        }
+
+        lane.with(|lane| {
+            lane.add(reading, self.runtime.clock.now());
+            lane.is_hung()
+        })
+        .await
     }
 
     fn own_sidelined(&self) -> Vec<Sidelined> {
@@ -249,7 +298,8 @@ impl SicknessWatch {
         self.metadata.offset().get() < offset && waited >= METADATA_DELAY_MAX
     }
 
-    /// The partitions that this broker leads, and that another one could take over.
+    /// The partitions that this broker leads, and that another one could take over. Each is prepared
+    /// for that.
     fn claims(&self) -> Vec<LeaderClaim> {
         let mut claims = Vec::new();
         for hosted in self.metadata.snapshot_now().hosted.values() {
@@ -259,6 +309,7 @@ impl SicknessWatch {
 
             let standing = partition.standing();
             if standing.leads.is_some_and(|(_, isr)| isr.len() > 1) {
+                partition.expect_replacement();
                 claims.push(LeaderClaim {
                     topic: partition.id.topic_id.0,
                     partition: partition.id.partition.get(),
@@ -273,7 +324,7 @@ impl SicknessWatch {
     fn record(&self, own: &[Sidelined]) {
         let mut reasons = Vec::new();
         for sidelined in own {
-            let mut directories = self.disks.iter().map(|probe| &probe.directory);
+            let mut directories = self.disks.iter().map(|watch| &watch.directory);
             let directory = directories.find(|known| Some(known.id().0) == sidelined.directory);
             let path = directory.map_or("a former directory", |known| known.disk().path());
             reasons.push(sidelined.sickness.describe(path));

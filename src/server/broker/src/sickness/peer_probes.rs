@@ -1,20 +1,27 @@
-//! Finds the brokers that this one cannot reach. A fetch that fails or is late only raises a
-//! suspicion. New connections then settle it, and they go on after the broker has lost its
-//! leaderships, when nothing fetches from it any more.
+//! Finds the brokers from which no records reach this one. A fetch that fails or is late only raises
+//! a suspicion, which ends as soon as records arrive. The leader may have none to send, above all
+//! after it has lost its leaderships, so a probe asks it for as many bytes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_rpc::{RpcClient, RpcConfig};
+use milena_rpc::{RpcClient, RpcConfig, Traffic};
 use milena_runtime::{Lane, Runtime, Shared};
 use milena_types::NodeId;
+use milena_wire::messages::offset_for_leader_epoch_request::{
+    OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
+};
 
 use crate::broker_config::BrokerConfig;
 use crate::metadata_view::MetadataView;
 
 /// The pause between two attempts to connect.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
+/// More than the largest packet, and than the empty answers of some seconds.
+const PROOF_BYTES: u64 = 10_000;
+/// A probe and its answer each have more than [`PROOF_BYTES`] with so many partitions.
+const PROBE_PARTITIONS: i32 = 1_000;
 
 /// The brokers under suspicion. Clones share them.
 #[derive(Clone)]
@@ -24,6 +31,7 @@ pub(crate) struct PeerProbes {
     metadata: MetadataView,
     /// Whether each counts as unreachable by now. Each has a task.
     suspects: Shared<BTreeMap<NodeId, bool>>,
+    traffic: Shared<BTreeMap<NodeId, Shared<Traffic>>>,
 }
 
 impl PeerProbes {
@@ -36,11 +44,19 @@ impl PeerProbes {
             runtime: runtime.clone(),
             config: config.clone(),
             metadata: metadata.clone(),
+            traffic: runtime.shared(BTreeMap::new()),
             suspects: runtime.shared(BTreeMap::new()),
         }
     }
 
-    /// Connects to `peer` until that succeeds, or until it is fenced.
+    /// Where the fetchers count what they get from `peer`.
+    pub(crate) fn traffic(&self, peer: NodeId) -> Shared<Traffic> {
+        let new = || self.runtime.shared(Traffic::default());
+        self.traffic
+            .with_now(|all| all.entry(peer).or_insert_with(new).clone())
+    }
+
+    /// Watches `peer` until data arrives from it, or until it is fenced.
     pub(crate) async fn suspect(&self, peer: NodeId) {
         let Some(sick_time) = self.config.server.replication.sick_time else {
             return;
@@ -68,10 +84,16 @@ impl PeerProbes {
         // At least two attempts must fail, so one pause of this process blames nobody.
         let timeout = sick_time / 2;
         let mut failing_for = Duration::ZERO;
+        let traffic = self.traffic(peer);
 
         while self.metadata.snapshot().await.image.is_active(peer) {
             let began = self.runtime.clock.now();
-            if let Ok(true) = self.runtime.timeout(timeout, self.reaches(peer)).await {
+            let before = traffic.with(|traffic| traffic.response_bytes).await;
+            let answer = self.runtime.timeout(timeout, self.reaches(peer)).await;
+
+            // On a link that is full of records, the probe may wait behind them.
+            let fetched = traffic.with(|traffic| traffic.response_bytes).await - before;
+            if answer == Ok(true) || fetched >= PROOF_BYTES {
                 break;
             }
 
@@ -85,7 +107,7 @@ impl PeerProbes {
         self.suspects.with(|all| all.remove(&peer)).await;
     }
 
-    /// Whether `peer` accepts a connection, lets this broker log in, and answers ApiVersions.
+    /// Whether `peer` accepts a connection, lets this broker log in, and answers a large request.
     async fn reaches(&self, peer: NodeId) -> bool {
         let server = &self.config.server;
         let snapshot = self.metadata.snapshot().await;
@@ -102,6 +124,25 @@ impl PeerProbes {
         };
         let connecting =
             RpcClient::connect_with(&self.runtime, &endpoint.host, endpoint.port, &config);
-        connecting.await.is_ok()
+        let Ok(client) = connecting.await else {
+            return false;
+        };
+        client.call(&large_request()).await.is_ok()
+    }
+}
+
+/// A request that any Kafka answers at length, and from memory: no topic has an empty name.
+fn large_request() -> OffsetForLeaderEpochRequest {
+    let partitions = (0..PROBE_PARTITIONS).map(|partition| OffsetForLeaderPartition {
+        partition,
+        ..Default::default()
+    });
+    let topic = OffsetForLeaderTopic {
+        partitions: partitions.collect(),
+        ..Default::default()
+    };
+    OffsetForLeaderEpochRequest {
+        topics: vec![topic],
+        ..Default::default()
     }
 }

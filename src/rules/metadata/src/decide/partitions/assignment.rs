@@ -12,11 +12,13 @@ use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{Image, LeaderRecovery, Partition, directory};
 use crate::placement::{self, Usable};
 use crate::settings::Settings;
+use crate::sickness::Sidelines;
 
 /// The partitions that `topic` requests, with Kafka's errors in Kafka's order.
 pub(crate) fn new_partitions(
     image: &Image,
     settings: &Settings,
+    sidelines: &Sidelines,
     topic: &CreatableTopic,
     seed: u64,
 ) -> Result<Vec<Partition>, ApiError> {
@@ -37,12 +39,13 @@ pub(crate) fn new_partitions(
         -1 => settings.default_replication_factor,
         requested => requested,
     };
-    placed_partitions(image, partitions, replicas as usize, seed)
+    placed_partitions(image, sidelines, partitions, replicas as usize, seed)
 }
 
 /// Places `partitions` new partitions with `replicas` replicas each.
 pub(crate) fn placed_partitions(
     image: &Image,
+    sidelines: &Sidelines,
     partitions: usize,
     replicas: usize,
     seed: u64,
@@ -53,6 +56,7 @@ pub(crate) fn placed_partitions(
         .filter(|broker| !image.is_cordoned(broker.id))
         .map(Usable::of)
         .collect();
+    let usable = avoiding_sick(usable, sidelines, replicas);
 
     let mut placed = Vec::new();
     for brokers in placement::place(&usable, partitions, replicas, seed)? {
@@ -66,6 +70,25 @@ pub(crate) fn placed_partitions(
         placed.push(partition);
     }
     Ok(placed)
+}
+
+/// Leaves out the sidelined brokers. If a partition needs them for its number of `replicas` or of
+/// racks, they only come last and do not lead, like brokers that are down.
+fn avoiding_sick(mut usable: Vec<Usable>, sidelines: &Sidelines, replicas: usize) -> Vec<Usable> {
+    let mut others = usable.clone();
+    others.retain(|broker| !sidelines.contains(broker.id));
+    let running = others.iter().filter(|broker| !broker.fenced).count();
+
+    let racks =
+        |brokers: &[Usable]| BTreeSet::from_iter(brokers.iter().map(|broker| &broker.rack)).len();
+    if running >= replicas && racks(&others) >= racks(&usable).min(replicas) {
+        return others;
+    }
+
+    for broker in &mut usable {
+        broker.fenced |= running > 0 && sidelines.contains(broker.id);
+    }
+    usable
 }
 
 /// How many partitions `topic` requests, by count or by assignment; 0 if the count is invalid.

@@ -9,17 +9,24 @@ use super::elect_leaders::elect;
 use super::partition_change::Election;
 use crate::decide::Decision;
 use crate::image::Image;
+use crate::sickness::{Fitness, Sidelines, fitness};
 
 /// The maximum number of elections in one decision. The remaining ones follow immediately.
 pub(crate) const ELECTIONS_MAX: usize = 1_000;
 
 /// Elects the preferred leaders of partitions that have other leaders.
-pub(crate) fn balance_leaders(image: &Image) -> Decision {
+pub(crate) fn balance_leaders(image: &Image, sidelines: &Sidelines) -> Decision {
     let mut decision = Decision::nothing();
     'topics: for topic in image.topics() {
         for (index, partition) in &topic.partitions {
             let preferred = partition.replicas.first().copied();
             if partition.leader.is_none() || partition.leader == preferred {
+                continue;
+            }
+
+            // A sick replica that its ISR needs would hand over again at once.
+            let is_sick = |id| fitness(sidelines.current(), partition, id) != Fitness::Healthy;
+            if preferred.is_some_and(is_sick) {
                 continue;
             }
 

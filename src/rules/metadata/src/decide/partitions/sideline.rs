@@ -23,7 +23,7 @@ pub(crate) fn judge_symptoms(
     now: Instant,
     decision: &mut Decision,
 ) -> Option<Verdict> {
-    let Some(mut symptoms) = symptoms else {
+    let Some(symptoms) = symptoms else {
         sidelines.forget(broker);
 
         // Its leaders must still know whom not to wait for.
@@ -34,7 +34,7 @@ pub(crate) fn judge_symptoms(
         });
     };
 
-    let mut deposed = std::mem::take(&mut symptoms.claims);
+    let mut deposed = symptoms.claims.clone();
     deposed.retain(|claim| {
         let partition = image.partition(Uuid(claim.topic), PartitionIndex(claim.partition));
         partition.is_some_and(|partition| partition.leader_epoch.get() > claim.epoch)
@@ -95,24 +95,32 @@ fn without_sidelined(
     let name = topic.name.as_str();
     let can_serve = |replica| is_alive(replica) && online_directory(image, partition, replica);
     let serving = isr.iter().filter(|replica| can_serve(**replica)).count();
-    let is_second_copy = serving < worst.others_needed();
-    if serving < sidelines.replicas_needed(image, name) || (is_second_copy && isr.contains(&leader))
-    {
+    let is_leader_sick = !isr.contains(&leader);
+    if is_leader_sick && sidelines.is_unprepared(leader) {
+        return None;
+    }
+
+    // A weak leader that the ISR needs stays in it, and only hands over.
+    let is_needed = serving
+        < worst
+            .others_needed()
+            .max(sidelines.replicas_needed(image, name));
+    let can_hand_over = is_leader_sick && worst == Fitness::Weak && serving > 0;
+    if is_needed && !can_hand_over {
         sometimes!("a sick replica stayed in an ISR that needs it");
         return None;
     }
 
-    sometimes!("a sick follower left its ISR", isr.contains(&leader));
-    sometimes!("a sick leader handed over", !isr.contains(&leader));
+    sometimes!("a sick follower left its ISR", !is_leader_sick);
+    sometimes!("a sick leader handed over", is_leader_sick);
 
-    // A slow leader that has the second copy stays in the ISR, and only hands over.
     let can_lead = |replica: NodeId| can_serve(replica) && fitness_of(&replica) > worst;
     let change = Change {
         topic: topic.id,
         index,
         partition,
         assignment: Assignment::of(partition),
-        isr: if is_second_copy {
+        isr: if is_needed {
             partition.isr.clone()
         } else {
             isr

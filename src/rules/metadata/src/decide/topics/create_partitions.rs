@@ -21,6 +21,7 @@ use crate::decide::Decision;
 use crate::decide::partitions::assignment::{assigned_partition, fill_elr, placed_partitions};
 use crate::image::{Image, Topic, partition_record};
 use crate::mutation_quota::MutationQuota;
+use crate::sickness::Sidelines;
 
 /// More new partitions in one request are rejected.
 const PARTITIONS_MAX: usize = 10_000;
@@ -29,6 +30,7 @@ const PARTITIONS_MAX: usize = 10_000;
 /// topic.
 pub(crate) fn create_partitions(
     image: &Image,
+    sidelines: &Sidelines,
     access: &Access,
     quota: &mut MutationQuota<'_>,
     request: &CreatePartitionsRequest,
@@ -66,7 +68,7 @@ pub(crate) fn create_partitions(
         }
 
         let room = PARTITIONS_MAX - decision.records.len();
-        match create(image, quota, requested, room, *seed) {
+        match create(image, sidelines, quota, requested, room, *seed) {
             Ok(records) => {
                 decision.records.extend(records);
                 results.push(answer(&requested.name, None));
@@ -100,6 +102,7 @@ pub(crate) fn answer(name: &Str, error: Option<&ApiError>) -> CreatePartitionsTo
 /// The records of the new partitions of one topic. The request may still add `room` partitions.
 fn create(
     image: &Image,
+    sidelines: &Sidelines,
     quota: &mut MutationQuota<'_>,
     requested: &CreatePartitionsTopic,
     room: usize,
@@ -140,7 +143,13 @@ fn create(
             }
             assigned
         }
-        None => placed_partitions(image, additional, topic.replication_factor(), seed)?,
+        None => placed_partitions(
+            image,
+            sidelines,
+            additional,
+            topic.replication_factor(),
+            seed,
+        )?,
     };
 
     always!(

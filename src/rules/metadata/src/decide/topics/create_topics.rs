@@ -28,6 +28,7 @@ use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS, Partition, partition_record};
 use crate::mutation_quota::MutationQuota;
 use crate::settings::Settings;
+use crate::sickness::Sidelines;
 use crate::topic_name::check_topic_name;
 
 /// A request for more partitions is rejected as a whole.
@@ -37,6 +38,7 @@ const PARTITIONS_MAX: usize = 10_000;
 pub(crate) fn create_topics(
     image: &Image,
     settings: &Settings,
+    sidelines: &Sidelines,
     access: &Access,
     quota: &mut MutationQuota<'_>,
     request: CreateTopicsRequest,
@@ -101,7 +103,7 @@ pub(crate) fn create_topics(
 
         let entropy = &entropy[3 * index..];
         let id = fresh_id(image, &mut ids, entropy[0], entropy[1]);
-        match create_topic(image, settings, quota, topic, id, entropy[2]) {
+        match create_topic(image, settings, sidelines, quota, topic, id, entropy[2]) {
             Ok((records, result)) => {
                 decision.records.extend(records);
                 topics.push(visible_part(access, result));
@@ -201,6 +203,7 @@ fn fresh_id(image: &Image, taken: &mut BTreeSet<TopicId>, high: u64, low: u64) -
 fn create_topic(
     image: &Image,
     settings: &Settings,
+    sidelines: &Sidelines,
     quota: &mut MutationQuota<'_>,
     topic: &CreatableTopic,
     id: TopicId,
@@ -217,7 +220,7 @@ fn create_topic(
         None => None,
     };
 
-    let mut partitions = new_partitions(image, settings, topic, seed)?;
+    let mut partitions = new_partitions(image, settings, sidelines, topic, seed)?;
     quota.take(partitions.len())?;
 
     let min_insync_replicas = overrides

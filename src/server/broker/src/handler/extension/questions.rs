@@ -25,6 +25,11 @@ pub(super) async fn handle(
             let time = broker.runtime.clock.wall();
             Answer { node, time, items }.to_response()
         }
+        Question::Conditions => {
+            let items = broker.sickness.conditions();
+            let time = broker.runtime.clock.wall();
+            Answer { node, time, items }.to_response()
+        }
         Question::ControllerHistory(_) | Question::ControllerMetrics(_) | Question::Healing => {
             match broker.controller.pass_on(request.clone()).await {
                 Ok(reply) => return reply.ready(),

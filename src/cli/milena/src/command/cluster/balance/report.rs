@@ -202,6 +202,8 @@ fn state(brokers: &Brokers, broker: &Broker) -> &'static str {
         "running"
     } else if brokers.cordoned.contains(&broker.id) {
         "cordoned"
+    } else if brokers.sidelined.contains(&broker.id) {
+        "sidelined"
     } else {
         "fenced"
     }

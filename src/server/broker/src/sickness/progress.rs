@@ -1,0 +1,100 @@
+//! What the recent readings of a meter say about one kind of call. Pure.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use milena_runtime::Reading;
+use milena_types::Instant;
+
+/// Waits and load are remembered for so many windows. A system writes its cache back within 30 s.
+const REMEMBERED: u32 = 8;
+/// Fewer slow calls in a window may be chance.
+const CALLS_MIN: u64 = 3;
+
+/// Its clock nearly stands still while the process does, so that a pause is no sickness.
+pub(super) struct Progress {
+    /// How long a symptom must last.
+    window: Duration,
+    clock: Duration,
+    read_at: Option<Instant>,
+    stalled: Duration,
+    entries: VecDeque<Entry>,
+}
+
+struct Entry {
+    at: Duration,
+    reading: Reading,
+    /// The bytes per second in the two windows before.
+    load: u64,
+}
+
+impl Progress {
+    pub(super) fn new(window: Duration) -> Progress {
+        Progress {
+            window,
+            clock: Duration::ZERO,
+            read_at: None,
+            stalled: Duration::ZERO,
+            entries: VecDeque::new(),
+        }
+    }
+
+    pub(super) fn add(&mut self, mut reading: Reading, now: Instant) {
+        let previous = self.read_at.replace(now).unwrap_or(now);
+        let step = now.since(previous).min(self.window / 2);
+        self.clock += step;
+        reading.waited = reading.waited.min(self.stalled + step);
+        self.stalled = reading.stalled.min(self.stalled + step);
+
+        let span = self.window * 2;
+        let earlier: u64 = self.within(span).map(|earlier| earlier.bytes).sum();
+        let load = (earlier + reading.bytes) / span.as_secs();
+
+        let at = self.clock;
+        self.entries
+            .retain(|entry| at < entry.at + self.window * REMEMBERED);
+        self.entries.push_back(Entry { at, reading, load });
+    }
+
+    pub(super) fn is_hung(&self) -> bool {
+        self.stalled >= self.window
+    }
+
+    /// How long calls keep taking: a stall that has lasted, the longest recent one of many stalls,
+    /// or else the fastest recent call.
+    pub(super) fn delay(&self) -> Duration {
+        let recent = || self.within(self.window);
+        let calls: u64 = recent().map(|reading| reading.calls).sum();
+        let has_lasted = calls >= CALLS_MIN && self.clock >= self.window;
+        let fastest = recent().filter_map(|reading| reading.fastest).min();
+        let fastest = fastest.filter(|_| has_lasted).unwrap_or_default();
+
+        let stutters = self.waited() >= self.window * 3 / 2;
+        if !stutters && !self.is_hung() {
+            return fastest;
+        }
+        let stalls = recent().map(|reading| reading.waited);
+        stalls.fold(self.stalled.max(fastest), Duration::max)
+    }
+
+    /// The remembered time without progress.
+    pub(super) fn waited(&self) -> Duration {
+        let waits = self.entries.iter().map(|entry| entry.reading.waited);
+        waits.sum::<Duration>() + self.stalled
+    }
+
+    /// The highest remembered load, in bytes per second.
+    pub(super) fn load(&self) -> u64 {
+        self.entries
+            .iter()
+            .map(|entry| entry.load)
+            .fold(0, u64::max)
+    }
+
+    fn within(&self, span: Duration) -> impl Iterator<Item = &Reading> {
+        let newest_first = self.entries.iter().rev();
+        newest_first
+            .take_while(move |entry| self.clock < entry.at + span)
+            .map(|entry| &entry.reading)
+    }
+}
