@@ -64,6 +64,11 @@ impl World {
         self.lock().marks.reached(name, node.index());
     }
 
+    /// Whether any node has reached the mark `name`.
+    pub fn has_reached(&self, name: &str) -> bool {
+        self.lock().marks.passed.contains_key(name)
+    }
+
     /// How often the `buggify!` site `name` has fired.
     pub fn times_fired(&self, name: &str) -> u64 {
         self.lock().marks.fired(name)

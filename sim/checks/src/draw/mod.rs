@@ -98,6 +98,10 @@ pub fn draw_nodes(seed: u64, nodes: u16) -> Plan {
 
 /// The plan of `seed` with this number of nodes and this focus, which must pass [`Focus::check`].
 pub fn draw_focused(seed: u64, nodes: u16, focus: Focus) -> Plan {
+    if let Some(plan) = sickness::draw_strain(seed, nodes, focus) {
+        return plan;
+    }
+
     if let Some(subject) = focus.subject() {
         let mut plan = draw_subject(seed, nodes, subject, None);
         match focus {

@@ -1,11 +1,13 @@
 //! Seeds whose only fault is a node that falls sick and stays so. Other faults are too short for
-//! the controller to sideline a broker.
+//! the controller to sideline a broker. Further seeds put a quiet cluster under a strain.
 
 use milena_world::{Ratio, Salt, Stream};
 
+use super::Focus;
 use crate::fault::process::sickness;
-use crate::plan::Plan;
 use crate::plan::act::{MOVE_DIRECTORY, REASSIGN, VOTERS};
+use crate::plan::{Act, Plan};
+use crate::workload::operation::strain::{self, Strain, StrainArgs};
 
 /// How many seeds are such: without a focus, and of those about replication.
 pub(super) const OF_UNFOCUSED: Ratio = Ratio::new(1, 10);
@@ -47,4 +49,34 @@ pub(super) fn add_sickness(plan: &mut Plan, share: Ratio) {
             *knobs = std::mem::take(knobs).without(key);
         }
     }
+}
+
+/// The plan of a seed with a strain. It has the default timeouts, which its checks assume.
+pub(super) fn draw_strain(seed: u64, nodes: u16, focus: Focus) -> Option<Plan> {
+    let share = match focus {
+        Focus::Unfocused => Ratio::new(1, 12),
+        Focus::Replication => Ratio::new(1, 6),
+        _ => return None,
+    };
+    let random = &mut Stream::new(seed, Salt::Faults, "strain");
+    if nodes < 3 || !random.chance(share) {
+        return None;
+    }
+
+    let text = format!(
+        "milena-plan form=2\n\
+         world seed={seed} nodes={nodes} controllers={} disks={} lone_acks={} safety_ms=6000\n\
+         knobs broker.session.timeout.ms=9000 milena.log.journal.enable={}\n\
+         topic partitions={nodes}\nproducer\nreader\n",
+        random.below(2),
+        random.between(1, 2),
+        random.chance(Ratio::new(1, 2)),
+        random.chance(super::JOURNALED),
+    );
+    let mut plan: Plan = text.parse().expect("the plan is valid");
+
+    let how = Strain::ALL[random.below(Strain::ALL.len() as u64) as usize];
+    plan.acts
+        .push(Act::new(0, 0, strain::OPERATION.name, StrainArgs { how }));
+    Some(plan)
 }

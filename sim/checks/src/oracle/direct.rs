@@ -3,13 +3,27 @@
 use super::rule::{Rule, WITHIN_PROMISES};
 
 /// The direct checks of ordinary runs.
-pub const OF_PHASES: &[Rule] = &[SICK_MINORITY, SKIPPED_JOB, SET_ASIDE];
+pub const OF_PHASES: &[Rule] = &[
+    SICK_MINORITY,
+    BUSY_CLUSTER,
+    LONE_RECORDS,
+    SKIPPED_JOB,
+    SET_ASIDE,
+];
 /// The checks of a lifetime.
 pub const OF_LIFETIMES: &[Rule] = &[REQUEST_COST, RECOVERY_COST, MEMORY, EXPIRY, LEFTOVERS];
 
 pub(crate) const SICK_MINORITY: Rule = rule(
     "sick-minority",
     "While a minority is sick and stays so, partitions with enough healthy replicas take writes",
+);
+pub(crate) const BUSY_CLUSTER: Rule = rule(
+    "busy-cluster",
+    "While disks are only busy, no leader and no ISR changes",
+);
+pub(crate) const LONE_RECORDS: Rule = rule(
+    "lone-records",
+    "What a sidelined leader has acknowledged alone stays in its topic, or is set aside",
 );
 pub(crate) const SKIPPED_JOB: Rule = rule(
     "skipped-job",

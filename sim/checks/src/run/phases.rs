@@ -37,6 +37,7 @@ use crate::plan::drills::OF_OPERATORS;
 use crate::plan::topics::COMPACTED;
 use crate::plan::{Damage, DataLoss, Fault, Last, Plan, PlanPartition, ReaderKind};
 use crate::probes::HEARTBEAT_LEFT_OUT;
+use crate::workload::operation::strain;
 use crate::workload::{
     RunContext, companion, create_topics, epoch_of_first, perform, probe, produce, read, read_all,
     read_back, read_lives, replicas, report_epochs, report_files, show_configs, show_topics,
@@ -167,7 +168,7 @@ pub(super) fn start_clients(context: &RunContext, plan: &Plan) {
     }
 
     for act in &plan.acts {
-        if OF_OPERATORS.contains(&act.kind.as_str()) {
+        if OF_OPERATORS.contains(&act.kind.as_str()) || act.kind == strain::OPERATION.name {
             continue;
         }
 
@@ -443,6 +444,13 @@ async fn check_all(
 
     if let Some(precautions) = precautions {
         precautions.check_copies().await;
+    }
+
+    for act in &plan.acts {
+        if act.kind == strain::OPERATION.name {
+            let (runtime, _) = last_client(context);
+            perform(act, context, &runtime).await;
+        }
     }
 
     // This comes last, since a cluster at its limits is not healthy.

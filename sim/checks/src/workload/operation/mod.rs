@@ -14,6 +14,7 @@ pub(crate) mod price_disks;
 pub(crate) mod provoke;
 pub(crate) mod queue;
 pub(crate) mod security;
+pub(crate) mod strain;
 pub(crate) mod tier;
 pub(crate) mod topic;
 pub(crate) mod transaction;
@@ -154,6 +155,7 @@ static TABLE: &[&Operation] = &[
     &companion::sql::PROGRAM,
     #[cfg(feature = "sql")]
     &companion::sql::QUERY,
+    &strain::OPERATION,
     #[cfg(feature = "streams")]
     &companion::streams::OPERATION,
     #[cfg(feature = "streams")]

@@ -339,6 +339,10 @@ impl Partition {
 
         if removal == Removal::SetAside && next == NextStep::Fetch {
             sometimes!("a follower set committed records aside", has_committed);
+            sometimes!(
+                "a sidelined leader set uncommitted records aside",
+                !has_committed
+            );
             self.report_set_aside(acknowledged);
             self.rescue_aside_files().await;
         }
