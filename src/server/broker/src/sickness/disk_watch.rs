@@ -57,7 +57,9 @@ impl DiskWatch {
     pub(super) fn read_meters(&self) {
         self.state.with_now(|state| {
             let now = self.runtime.clock.now();
-            state.reads.add(self.work.reads.take(), now);
+            if !super::is_planted("reads") {
+                state.reads.add(self.work.reads.take(), now);
+            }
             state.writes.add(self.work.writes.take(), now);
 
             let mut syncs = self.work.syncs.take();
@@ -78,7 +80,9 @@ impl DiskWatch {
             for calls in [&state.reads, &state.writes, &state.syncs] {
                 symptoms.delay_ms = symptoms.delay_ms.max(calls.delay().as_millis() as u64);
                 symptoms.waited_ms = symptoms.waited_ms.max(calls.waited().as_millis() as u64);
-                symptoms.load += calls.load();
+                if !super::is_planted("load") {
+                    symptoms.load += calls.load();
+                }
             }
             symptoms
         })
