@@ -182,7 +182,7 @@ def test_a_log_that_cannot_be_compacted(lab: Lab) -> None:
 
 def test_disks_that_are_all_slow(lab: Lab) -> None:
     cluster = Cluster(lab, 2)
-    with slow_syncs(cluster.nodes[1], 0.3), slow_syncs(cluster.nodes[2], 0.3):
+    with slow_syncs(cluster.nodes[1], 0.18), slow_syncs(cluster.nodes[2], 0.18):
         until("doctor names both disks", lambda: len(found(cluster, "disk-slow")) == 2)
     until_gone(cluster, "disk-slow")
 

@@ -59,10 +59,30 @@ def test_a_sick_node_steps_aside_and_returns(lab: Lab, sickness: str, is_control
         assert TOPIC in Producer({"bootstrap.servers": cluster.addresses[f"client{node}"]}).list_topics().topics
         until("doctor names the cause", lambda: cause in output_of("doctor"))
         until("explain names the cause", lambda: cause in output_of("explain", "topic", TOPIC))
+        until("the list of brokers shows it", lambda: output_of("cluster", "brokers").count("sidelined") == 1)
 
     until("all are in sync", lambda: all(len(partition["isr"]) == 3 for partition in partitions(cluster, TOPIC)))
     until("doctor is calm", lambda: "stay out of the ISR" not in output_of("doctor"))
     traffic.check()
+
+
+def test_tools_show_and_avoid_a_sick_broker(lab: Lab) -> None:
+    disk = Disk(lab, "sick")
+    cluster = Cluster(lab, 3, settings_of=lambda _, node: {"log.dirs": disk.path / "data"} if node == 3 else {})
+
+    def brokers() -> list[tuple[bool, bool]]:
+        listed = json.loads(cluster.milena("cluster", "brokers", "--json"))
+        return [(broker["cordoned"], broker["sidelined"] is not None) for broker in listed]
+
+    with disk.full():
+        cluster.nodes[3].until_printed("this broker is sidelined")
+        cluster.bootstrap = cluster.addresses["client1"]
+        cluster.milena("topic", "create", "t", "--partitions", "6", "--replication-factor", "1")
+        until("balance leaves it out", lambda: "sidelined" in cluster.milena("cluster", "balance"))
+
+        cluster.milena("cluster", "drain", "2", "--wait")
+        until("all is on broker 1", lambda: [partition["replicas"] for partition in partitions(cluster, "t")] == [[1]] * 6)
+        until("the list shows both", lambda: brokers() == [(False, False), (True, False), (False, True)])
 
 
 def test_a_frozen_disk_with_the_audit_log_holds_up_no_other_disk(lab: Lab) -> None:

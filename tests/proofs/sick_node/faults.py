@@ -49,6 +49,37 @@ class Disk:
         yield
         filler.unlink()
 
+    def throttled(self, node: Process, bytes_per_second: int) -> contextlib.AbstractContextManager[None]:
+        """Limits what `node` writes to this disk, as a cloud does."""
+        number = self.path.stat().st_dev
+        device = f"{os.major(number)}:{os.minor(number)}"
+        return _control_group("blkio", "throttle.write_bps_device", f"{device} {bytes_per_second}", [node])
+
+
+def limited_processors(nodes: list[Process], cores: float) -> contextlib.AbstractContextManager[None]:
+    return _control_group("cpu", "cfs_quota_us", str(round(cores * 100_000)), nodes)
+
+
+@contextlib.contextmanager
+def _control_group(controller: str, key: str, value: str, nodes: list[Process]) -> Iterator[None]:
+    """Keeps `nodes` in a new control group of version 1, below the one that they are in."""
+    lines = [line.split(":") for line in Path("/proc/self/cgroup").read_text().splitlines()]
+    paths = [path for _, controllers, path in lines if controller in controllers.split(",")]
+    assert paths, f"this needs the controller {controller} of control groups in version 1"
+    parent = Path(f"/sys/fs/cgroup/{controller}{paths[0]}")
+
+    group = parent / f"milena-test-{nodes[0].process.pid}"
+    group.mkdir()
+    try:
+        (group / f"{controller}.{key}").write_text(value)
+        for node in nodes:
+            (group / "cgroup.procs").write_text(str(node.process.pid))
+        yield
+    finally:
+        for pid in (group / "cgroup.procs").read_text().split():
+            (parent / "cgroup.procs").write_text(pid)
+        group.rmdir()
+
 
 @contextlib.contextmanager
 def slow_syncs(node: Process, seconds: float) -> Iterator[None]:

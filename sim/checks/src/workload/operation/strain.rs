@@ -26,8 +26,8 @@ use crate::workload::{RunContext, client};
 /// The operation.
 pub(crate) const OPERATION: Operation = Operation {
     name: "strain",
-    what: "after all other checks, saturates some disks, or lets one of at least three brokers fail \
-           at a part of its work",
+    what: "at the end of a run without faults, saturates some disks, or lets one of at least three \
+           brokers fail at a part of its work",
     ..performed_by!(run)
 };
 
@@ -74,6 +74,12 @@ struct Trial {
 }
 
 async fn run(context: RunContext, runtime: Runtime, StrainArgs { how }: StrainArgs) {
+    // A hunt or a shrinker may have changed the plan. After a fault, a broker may be on probation.
+    let plan = context.cluster.plan();
+    if plan.nodes < 3 || !plan.faults.is_empty() {
+        return;
+    }
+
     context.disrupt(Scope::All, TIMEOUT);
     let trial = Trial {
         cluster: context.cluster.clone(),
