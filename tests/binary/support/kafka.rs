@@ -131,7 +131,9 @@ fn said(command: &mut Command) -> String {
         status,
         stdout,
         stderr,
-    } = command.output().expect("a script of tests/harness/peer-kafka runs");
+    } = command
+        .output()
+        .expect("a script of tests/harness/peer-kafka runs");
     let stdout = String::from_utf8(stdout).expect("scripts and tools print UTF-8");
     assert!(
         status.success(),

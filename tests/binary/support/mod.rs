@@ -315,8 +315,7 @@ pub fn book() -> String {
     fs::read_to_string(path).expect("the book is shipped in tests/data")
 }
 
-/// A foreign program. If it is missing, the test fails with the package to install, and
-/// `cargo xtask test` counts it as skipped.
+/// A foreign program. If it is missing, the test fails with the package to install.
 pub fn foreign(program: &str, package: &str) -> Command {
     let found = Command::new("sh")
         .args(["-c", &format!("command -v {program}")])

@@ -59,8 +59,18 @@ const ENVIRONMENTS: &[&str] = &[
     "tests/",
 ];
 
+/// The error has a line for every problem.
+pub fn run(root: &Path) -> Result<(), String> {
+    let found = problems(root);
+    if found.is_empty() {
+        Ok(())
+    } else {
+        Err(found.join("\n"))
+    }
+}
+
 /// A message for every problem, in the order of the files.
-pub fn problems(root: &Path) -> Vec<String> {
+fn problems(root: &Path) -> Vec<String> {
     let mut found = Vec::new();
     let files = rust_files(root);
     for path in &files {
