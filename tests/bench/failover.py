@@ -1,9 +1,8 @@
-#!/usr/bin/env python3
 """Measures how long a partition accepts no records after its leader is killed or frozen.
 
-    tests/bench/failover.py [target/release/milena] [--kafka] [--rounds 10] [--freeze] [--json]
-    tests/bench/failover.py target/release/milena --pauses 1,3,9 [--prop broker.session.timeout.ms=3000]
-    tests/bench/failover.py [target/release/milena] [--kafka] --controller
+    tests/run-python tests/bench/failover.py [target/release/milena] [--kafka] [--rounds 10] [--freeze] [--json]
+    tests/run-python tests/bench/failover.py target/release/milena --pauses 1,3,9 [--prop broker.session.timeout.ms=3000]
+    tests/run-python tests/bench/failover.py [target/release/milena] [--kafka] --controller
 
 There are three nodes, each broker and controller, and a topic with three replicas and min.insync.replicas=2. Each round kills
 the leader's process with SIGKILL (or freezes it with SIGSTOP for --frozen seconds). Then it does what a client does: it asks the
@@ -22,100 +21,58 @@ import json
 import os
 import signal
 import statistics
-import struct
 import sys
 import threading
 import time
 
-import first_ack
-from first_ack import METADATA, TOPIC, Connection, NotYet, string
+from first_ack import METADATA, produce_request
 from harness import waiting
 from harness.servers import running
+from twin.link import Link, errors, request
 
-CREATE_TOPICS, DESCRIBE_QUORUM = 19, 55
 ALREADY_EXISTS = 36
 # a frozen node accepts connections but never responds
 SILENCE_SECONDS = 1.0
 
 
-def connect(port):
-    connection = Connection("127.0.0.1", port)
-    connection.socket.settimeout(SILENCE_SECONDS)
-    return connection
+class NotYet(Exception):
+    """The server responded with a retriable error."""
+
+
+def ask(port, sent, allowed=None):
+    with contextlib.closing(Link(port)) as link:
+        link.socket.settimeout(SILENCE_SECONDS)
+        reply = link.exchange(sent)
+    if errors(reply) - {allowed}:
+        raise NotYet(reply)
+    return reply
 
 
 def partition(port):
     """The partition's leader, its port, and the number of in-sync replicas, according to the node on `port`."""
-    connection = connect(port)
-    try:
-        reader = connection.call(METADATA, 4, struct.pack(">i", 1) + string(TOPIC) + b"\1", False, False)
-    finally:
-        connection.close()
-    reader.take("i")
-
-    def broker():
-        node, _, its_port = reader.take("i"), reader.string(), reader.take("i")
-        reader.string()
-        return node, its_port
-
-    brokers = dict(reader.array(broker))
-    reader.string()
-    reader.take("i")
-    # the request was for one topic, which has one partition
-    reader.take("ih")
-    reader.string()
-    reader.take("b")
-    if reader.take("i") < 1:
-        raise NotYet("no partition yet")
-    _, _, leader = reader.take("hii")
-    reader.array(lambda: reader.take("i"))
-    in_sync = reader.array(lambda: reader.take("i"))
-    if leader not in brokers:
+    reply = ask(port, METADATA)
+    ports = {broker["NodeId"]: broker["Port"] for broker in reply["Brokers"]}
+    [found] = reply["Topics"][0]["Partitions"]
+    if found["LeaderId"] not in ports:
         raise NotYet("the partition has no leader")
-    return leader, brokers[leader], len(in_sync)
+    return found["LeaderId"], ports[found["LeaderId"]], len(found["IsrNodes"])
 
 
 def produce(port):
-    connection = connect(port)
-    try:
-        return connection.produce()
-    finally:
-        connection.close()
+    ask(port, produce_request(b"x" * 100))
 
 
 def active_controller(port):
     """The leader of the metadata quorum, according to the node on `port`."""
-    partitions = b"\2" + struct.pack(">i", 0) + b"\0"
-    topics = b"\2" + first_ack.compact_string("__cluster_metadata") + partitions + b"\0"
-    connection = connect(port)
-    try:
-        reader = connection.call(DESCRIBE_QUORUM, 0, topics + b"\0", True, True)
-    finally:
-        connection.close()
-    if reader.take("h") != 0 or reader.uvarint() != 2:
-        raise NotYet("the quorum is not described")
-    reader.compact_string()
-    reader.uvarint()
-    _, error, leader = reader.take("ihi")
-    if error != 0 or leader < 1:
-        raise NotYet("the quorum has no leader")
-    return leader
+    reply = ask(port, request("DescribeQuorum", 0, Topics=[{"TopicName": "__cluster_metadata", "Partitions": [{}]}]))
+    leader = reply["Topics"][0]["Partitions"][0]["LeaderId"]
+    return leader if leader > 0 else None
 
 
 def make_topic(port, name):
     """Creates a topic with one partition, if it does not exist."""
-    topic = string(name) + struct.pack(">ihii", 1, 1, 0, 0)
-    connection = connect(port)
-    try:
-        reader = connection.call(CREATE_TOPICS, 4, struct.pack(">i", 1) + topic + struct.pack(">i?", 900, False), False, False)
-    finally:
-        connection.close()
-    reader.take("ii")
-    reader.string()
-    error = reader.take("h")
-    if error not in (0, ALREADY_EXISTS):
-        raise NotYet(f"error {error}")
-    return True
+    topic = {"Name": name, "NumPartitions": 1, "ReplicationFactor": 1}
+    return ask(port, request("CreateTopics", 4, Topics=[topic], timeoutMs=900), ALREADY_EXISTS)
 
 
 def until(what, look):
@@ -227,7 +184,6 @@ def main():
         servers.append(("kafka", []))
     if not servers or options.rounds < 1:
         parser.error("name at least one server, and one round")
-    first_ack.VALUE = b"x" * 100
     results = {}
     for server, properties in servers:
         with running(server, 3, properties, "512m") as cluster:

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures the time from the start of a server to its first acknowledged record, and its memory when idle.
 
-    tests/bench/first_ack.py --server milena 'target/release/milena serve ...' --kafka --runs 5 [--json]
+    tests/run-python tests/bench/first_ack.py --server milena 'target/release/milena serve ...' --kafka --runs 5 [--json]
 
 Each run starts a server on an empty data directory. Then, every millisecond, it tries to do what a client does:
 connect, ApiVersions, Metadata (which creates the topic), and Produce of one record with acks=all. The acknowledgement
@@ -20,260 +19,47 @@ import platform
 import shlex
 import socket
 import statistics
-import struct
 import subprocess
 import sys
 import time
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-
-from harness.lab import Lab, Process, free_port  # noqa: E402
-from harness.servers import PEER_KAFKA  # noqa: E402
-from harness.usage import cpu_seconds, resident_mib  # noqa: E402
+from harness.lab import Lab, Process, free_port
+from harness.servers import PEER_KAFKA
+from harness.usage import cpu_seconds, resident_mib
+from proofs.growth.wire import record_batch
+from twin.link import Link, errors, request
+from twin.schema import layout
 
 RETRY_SECONDS = 0.001
 TOPIC = "first-ack"
-VALUE = b"the first record"
-PRODUCE, METADATA, API_VERSIONS = 0, 3, 18
+HELLO = request("ApiVersions", 2)
+# It also creates the topic.
+METADATA = request("Metadata", 4, Topics=[{"Name": TOPIC}])
 
 
-# --- the parts of Kafka's protocol that are needed here ------------------------------------------------------------
+def produce_request(value, topic=TOPIC, partition=0):
+    data = [{"Name": topic, "PartitionData": [{"Index": partition, "Records": record_batch(value)}]}]
+    return request("Produce", 9, Acks=-1, TimeoutMs=30_000, TopicData=data)
 
 
-def crc32c_table():
-    table = []
-    for byte in range(256):
-        for _ in range(8):
-            byte = (byte >> 1) ^ (0x82F63B78 if byte & 1 else 0)
-        table.append(byte)
-    return table
-
-
-CRC32C = crc32c_table()
-
-
-def crc32c(data):
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc = CRC32C[(crc ^ byte) & 0xFF] ^ (crc >> 8)
-    return crc ^ 0xFFFFFFFF
-
-
-def uvarint(number):
-    out = bytearray()
-    while number > 0x7F:
-        out.append(number & 0x7F | 0x80)
-        number >>= 7
-    out.append(number)
-    return bytes(out)
-
-
-def varint(number):
-    return uvarint(number << 1 if number >= 0 else (-number << 1) - 1)
-
-
-def string(text):
-    return struct.pack(">h", len(text)) + text.encode()
-
-
-def compact_string(text):
-    return uvarint(len(text) + 1) + text.encode()
-
-
-def record_batch(value):
-    """A version 2 batch of one record without key, headers and producer id."""
-    body = b"\0" + varint(0) + varint(0) + varint(-1) + varint(len(value)) + value + varint(0)
-    now = int(time.time() * 1000)
-    after_crc = struct.pack(">hiqqqhii", 0, 0, now, now, -1, -1, -1, 1) + varint(len(body)) + body
-    after_length = struct.pack(">ibI", -1, 2, crc32c(after_crc)) + after_crc
-    return struct.pack(">qi", 0, len(after_length)) + after_length
-
-
-class Reader:
-    """Parses a response."""
-
-    def __init__(self, data):
-        self.data, self.at = data, 0
-
-    def take(self, form):
-        values = struct.unpack_from(">" + form, self.data, self.at)
-        self.at += struct.calcsize(">" + form)
-        return values[0] if len(values) == 1 else values
-
-    def uvarint(self):
-        number = shift = 0
-        while True:
-            byte = self.take("B")
-            number |= (byte & 0x7F) << shift
-            if byte < 0x80:
-                return number
-            shift += 7
-
-    def bytes(self, length):
-        self.at += length
-        return self.data[self.at - length : self.at]
-
-    def string(self):
-        length = self.take("h")
-        return None if length < 0 else self.bytes(length).decode()
-
-    def compact_string(self):
-        length = self.uvarint()
-        return None if length == 0 else self.bytes(length - 1).decode()
-
-    def array(self, item):
-        return [item() for _ in range(self.take("i"))]
-
-    def compact_array(self, item):
-        return [item() for _ in range(self.uvarint() - 1)]
-
-    def tags(self):
-        for _ in range(self.uvarint()):
-            self.uvarint()
-            self.bytes(self.uvarint())
-
-
-class NotYet(Exception):
-    """The server responded with a retriable error."""
-
-
-class Connection:
-    """A connection with one request at a time."""
-
-    def __init__(self, host, port):
-        self.address = (host, port)
-        self.socket = socket.create_connection(self.address, timeout=10)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.correlation = 0
-
-    def close(self):
-        self.socket.close()
-
-    def read(self, length):
-        data = bytearray()
-        while len(data) < length:
-            chunk = self.socket.recv(length - len(data))
-            if not chunk:
-                raise ConnectionError("the server closed the connection")
-            data += chunk
-        return bytes(data)
-
-    def call(self, key, version, body, flexible_request, flexible_response_header):
-        self.correlation += 1
-        header = struct.pack(">hhi", key, version, self.correlation) + string("first-ack")
-        if flexible_request:
-            header += b"\0"
-        frame = header + body
-        self.socket.sendall(struct.pack(">i", len(frame)) + frame)
-        reader = Reader(self.read(struct.unpack(">i", self.read(4))[0]))
-        if reader.take("i") != self.correlation:
-            raise RuntimeError("the response belongs to another request")
-        if flexible_response_header:
-            reader.tags()
-        return reader
-
-    def api_versions(self):
-        body = compact_string("first-ack") + compact_string("1") + b"\0"
-        reader = self.call(API_VERSIONS, 3, body, True, False)
-        error = reader.take("h")
-        if error != 0:
-            raise RuntimeError(f"ApiVersions failed with error {error}")
-
-        def api():
-            key, lowest, highest = reader.take("hhh")
-            reader.tags()
-            return key, (lowest, highest)
-
-        offered = dict(reader.compact_array(api))
-        for key, version in ((METADATA, 4), (PRODUCE, 9)):
-            lowest, highest = offered.get(key, (0, -1))
-            if not lowest <= version <= highest:
-                raise RuntimeError(f"the server does not support version {version} of API {key}")
-
-    def leader(self):
-        """Requests the metadata of the topic, which creates it, and returns (host, port) of the partition's leader."""
-        body = struct.pack(">i", 1) + string(TOPIC) + b"\1"
-        reader = self.call(METADATA, 4, body, False, False)
-        reader.take("i")
-
-        def broker():
-            node, host, port = reader.take("i"), reader.string(), reader.take("i")
-            reader.string()
-            return node, (host, port)
-
-        def partition():
-            error, index, leader = reader.take("hii")
-            reader.array(lambda: reader.take("i"))
-            reader.array(lambda: reader.take("i"))
-            return error, index, leader
-
-        def topic():
-            error, name = reader.take("h"), reader.string()
-            reader.take("b")
-            return error, name, reader.array(partition)
-
-        brokers = dict(reader.array(broker))
-        reader.string()
-        reader.take("i")
-        for error, _, partitions in reader.array(topic):
-            for partition_error, index, leader in partitions:
-                if index == 0 and error == 0 and partition_error == 0 and leader in brokers:
-                    return brokers[leader]
-        raise NotYet("no leader yet")
-
-    def produce(self):
-        """Returns the offset of the acknowledged record."""
-        batch = record_batch(VALUE)
-        partition = struct.pack(">i", 0) + uvarint(len(batch) + 1) + batch + b"\0"
-        topic = compact_string(TOPIC) + uvarint(2) + partition + b"\0"
-        body = b"\0" + struct.pack(">hi", -1, 30_000) + uvarint(2) + topic + b"\0"
-        reader = self.call(PRODUCE, 9, body, True, True)
-
-        # the request was for one topic with one partition; the fields after the offset are not needed
-        if reader.uvarint() != 2:
-            raise RuntimeError("the Produce response does not have one topic")
-        reader.compact_string()
-        if reader.uvarint() != 2:
-            raise RuntimeError("the Produce response does not have one partition")
-        _, error, offset = reader.take("ihq")
-        if error != 0:
-            raise NotYet(f"Produce failed with error {error}")
-        return offset
-
-
-# --- one run -----------------------------------------------------------------------------------------------------
-
-
-def first_ack(process, port, deadline):
+def first_ack(process, port, record, deadline):
     """Produces until a record is acknowledged, and returns the time of the acknowledgement."""
-    connection = None
-    last = None
+    link = None
     while time.monotonic() < deadline:
-        if process.poll() is not None:
-            raise RuntimeError(f"the server exited with status {process.returncode} before it acknowledged a record")
+        assert process.poll() is None, f"the server exited with status {process.returncode}"
         try:
-            if connection is None:
-                connection = Connection("127.0.0.1", port)
-                connection.api_versions()
-            leader = connection.leader()
-            if leader != connection.address and leader[0] not in ("localhost", "127.0.0.1"):
-                connection.close()
-                connection = Connection(*leader)
-            offset = connection.produce()
-            acknowledged = time.monotonic()
-            connection.close()
-            if offset != 0:
-                raise RuntimeError(f"the first record got offset {offset}: the directory was not empty")
-            return acknowledged
-        except NotYet as not_yet:
-            last = not_yet
-        except OSError as error:
-            last = error
-            if connection is not None:
-                connection.close()
-                connection = None
+            if link is None:
+                link = Link(port)
+                assert not errors(link.exchange(HELLO))
+            if not errors(link.exchange(METADATA)) and not errors(reply := link.exchange(record)):
+                acknowledged = time.monotonic()
+                link.close()
+                assert reply["Responses"][0]["PartitionResponses"][0]["BaseOffset"] == 0, "the directory was not empty"
+                return acknowledged
+        except OSError:
+            link = None
         time.sleep(RETRY_SECONDS)
-    raise RuntimeError(f"no record was acknowledged in time; last error: {last}")
+    raise AssertionError("no record was acknowledged in time")
 
 
 class Server:
@@ -321,9 +107,13 @@ def run_once(server, idle, limit):
         os.mkdir(data)
         port, port2 = ports_for(server)
         argv = server.argv(data, port, port2)
+        record = produce_request(b"the first record")
+        # reading the definitions is no part of the measurement
+        for sent in (HELLO, METADATA, record):
+            layout(f"{sent.api}Response", sent.version)
         began = time.monotonic()
         process = Process(lab, server.name, argv).process
-        acknowledged = first_ack(process, port, began + limit)
+        acknowledged = first_ack(process, port, record, began + limit)
         cpu = cpu_seconds(process.pid)
         time.sleep(idle)
         result = {
@@ -338,8 +128,6 @@ def run_once(server, idle, limit):
         result["stop_s"] = time.monotonic() - began
         return result
 
-
-# --- all runs ----------------------------------------------------------------------------------------------------
 
 METRICS = (
     ("first_ack_s", "exec to first acknowledged record", "s", 3),

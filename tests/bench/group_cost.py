@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Measures consumer groups on one node, compared with Apache Kafka.
 
 - The seconds from the kill of one of three librdkafka members until the others have all partitions. Their session timeout is 6 s and
@@ -14,9 +13,9 @@ import resource
 import subprocess
 import time
 
-from paired import clients, compare, parser
 from harness.usage import cpu_seconds, resident_mib
-from proofs.transactions.support import PARTITIONS, PATIENCE_SECONDS, Consumer, Fault
+from paired import clients, compare, parser
+from proofs.transactions.support import PARTITIONS, PATIENCE_SECONDS, Consumer
 
 TOPIC = "load"
 
@@ -74,7 +73,7 @@ def measure(cluster, options):
         yield f"{title}: memory, MiB", resident_mib(pid)
         heartbeats, failed = map(int, members.communicate()[0].split())
     if failed or not heartbeats:
-        raise Fault(f"{failed} of {heartbeats} heartbeats have failed")
+        raise AssertionError(f"{failed} of {heartbeats} heartbeats have failed")
 
 
 if __name__ == "__main__":

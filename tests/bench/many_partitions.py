@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures one node with many partitions and a limit on its open files.
 
-    tests/bench/many_partitions.py target/release/milena [--case 50000:20000] [--json]
+    tests/run-python tests/bench/many_partitions.py target/release/milena [--case 50000:20000] [--json]
 
 Each case creates the partitions, writes a record to each and reads them all. Then it kills the
 node with SIGKILL, starts it again, and measures how soon it serves one partition and all of them.
@@ -18,14 +17,15 @@ import time
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
-from first_ack import Connection, Reader, record_batch, string
 from harness.lab import Lab, free_port
 from harness.standalone import DefaultNode
 from harness.usage import cpu_seconds, resident_mib
 from harness.waiting import until
 from harness.web import send
+from proofs.growth.messages import create_topics, delete_topics
+from proofs.growth.wire import Link, Reply, Request, array, record_batch, text
 
-PRODUCE, FETCH, CREATE_TOPICS, DELETE_TOPICS = 0, 1, 19, 20
+PRODUCE, FETCH = 0, 1
 NOT_LEADER_OR_FOLLOWER = 6
 # The bytes of a batch before this position are the broker's: offset, length and leader epoch.
 BATCH_CONTENT = 16
@@ -49,19 +49,9 @@ CASES = [
 ]
 
 
-class Failure(Exception):
-    """The node did something wrong."""
-
-
-def array(items: Iterable[bytes]) -> bytes:
-    listed = list(items)
-    return struct.pack(">i", len(listed)) + b"".join(listed)
-
-
 def is_served(error: int, what: str) -> bool:
     """False for the error of a partition that is not open yet."""
-    if error not in (0, NOT_LEADER_OR_FOLLOWER):
-        raise Failure(f"{what} failed with error {error}")
+    assert error in (0, NOT_LEADER_OR_FOLLOWER), f"{what} failed with error {error}"
     return error == 0
 
 
@@ -69,29 +59,18 @@ class Client:
     """A connection to the node."""
 
     def __init__(self, port: int) -> None:
-        self.connection = Connection("127.0.0.1", port)
-        self.connection.socket.settimeout(LIMIT_SECONDS)
+        self.link = Link(port)
+        self.link.socket.settimeout(LIMIT_SECONDS)
 
-    def call(self, key: int, version: int, body: bytes) -> Reader:
-        reader: Reader = self.connection.call(key, version, body, False, False)
-        return reader
+    def call(self, key: int, version: int, body: bytes) -> Reply:
+        self.link.send(Request(key, version, body, error_at=0))
+        return self.link.read()
 
     def create(self, topic: str, partitions: int) -> None:
-        wanted = string(topic) + struct.pack(">ihii", partitions, 1, 0, 0)
-        body = array([wanted]) + struct.pack(">i?", LIMIT_SECONDS * 1000, False)
-        self.check_topic(self.call(CREATE_TOPICS, 2, body), f"creating {topic}")
+        self.link.call(create_topics([topic], partitions))
 
     def delete(self, topic: str) -> None:
-        body = array([string(topic)]) + struct.pack(">i", LIMIT_SECONDS * 1000)
-        self.check_topic(self.call(DELETE_TOPICS, 1, body), f"deleting {topic}")
-
-    @staticmethod
-    def check_topic(reader: Reader, what: str) -> None:
-        reader.take("ii")
-        reader.string()
-        error = reader.take("h")
-        if error != 0:
-            raise Failure(f"{what} failed with error {error}")
+        self.link.call(delete_topics([topic]))
 
     def produce(self, topic: str, batches: dict[int, bytes]) -> dict[int, int]:
         """The offsets that the batches got, for the partitions that are served."""
@@ -100,13 +79,13 @@ class Client:
             for index, batch in batches.items()
         )
         header = struct.pack(">hhi", -1, -1, LIMIT_SECONDS * 1000)
-        reader = self.call(PRODUCE, 3, header + array([string(topic) + partitions]))
+        reader = self.call(PRODUCE, 3, header + array([text(topic) + partitions]))
 
-        reader.take("i")
-        reader.string()
+        reader.number("i")
+        reader.text()
         offsets = {}
-        for _ in range(reader.take("i")):
-            index, error, offset, _ = reader.take("ihqq")
+        for _ in range(reader.number("i")):
+            index, error, offset, _ = reader.numbers("ihqq")
             if is_served(error, f"writing {topic}-{index}"):
                 offsets[index] = offset
         return offsets
@@ -115,15 +94,15 @@ class Client:
         """The contents of all batches, for the partitions that are served."""
         partitions = array(struct.pack(">iqi", index, 0, 1 << 20) for index in indexes)
         header = struct.pack(">iiiib", -1, 500, 1, 50 << 20, 0)
-        reader = self.call(FETCH, 4, header + array([string(topic) + partitions]))
+        reader = self.call(FETCH, 4, header + array([text(topic) + partitions]))
 
-        reader.take("ii")
-        reader.string()
+        reader.number("ii")
+        reader.text()
         found = {}
-        for _ in range(reader.take("i")):
-            index, error, _, _, aborted = reader.take("ihqqi")
-            reader.bytes(16 * max(aborted, 0))
-            records = reader.bytes(max(reader.take("i"), 0))
+        for _ in range(reader.number("i")):
+            index, error, _, _, aborted = reader.numbers("ihqqi")
+            reader.take(16 * max(aborted, 0))
+            records = reader.take(max(reader.number("i"), 0))
             if is_served(error, f"reading {topic}-{index}"):
                 found[index] = contents_of(records)
         return found
@@ -153,7 +132,7 @@ class Node(DefaultNode):
         self.process.terminate()
         status = self.process.wait(LIMIT_SECONDS)
         if status != 0 or not (self.data / ".kafka_cleanshutdown").exists():
-            raise Failure(f"the stop was not clean; its status is {status}")
+            raise AssertionError(f"the stop was not clean; its status is {status}")
 
     def resident_kib(self) -> float:
         return float(resident_mib(self.process.pid)) * 1024
@@ -199,8 +178,7 @@ class Run:
         def attempt() -> bool:
             for index, offset in self.client.produce(topic, left).items():
                 log = self.written[topic][index]
-                if offset != len(log):
-                    raise Failure(f"{topic}-{index}: offset {offset}, not {len(log)}")
+                assert offset == len(log), f"{topic}-{index}: offset {offset}, not {len(log)}"
                 log.append(left.pop(index)[BATCH_CONTENT:])
             return not left
 
@@ -211,8 +189,7 @@ class Run:
 
         def attempt() -> bool:
             for index, contents in self.client.fetch(topic, sorted(left)).items():
-                if contents != self.written[topic][index]:
-                    raise Failure(f"{topic}-{index} does not hold what was written")
+                assert contents == self.written[topic][index], f"{topic}-{index} does not hold what was written"
                 left.remove(index)
             return not left
 
@@ -254,8 +231,7 @@ class Run:
         page = self.node.scrape()
         self.figures["/metrics: ms"] = (time.monotonic() - began) * 1000
         self.figures["/metrics: KiB"] = len(page) / 1024
-        if b"kafka_server_replicamanager_partitioncount" not in page:
-            raise Failure("/metrics does not count the partitions")
+        assert b"kafka_server_replicamanager_partitioncount" in page, "/metrics does not count the partitions"
 
     def restart(self, after: str) -> None:
         # Without a request, the last partition of a topic is opened late.

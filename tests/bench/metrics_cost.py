@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures what metrics cost a node that takes records as fast as it can.
 
-    tests/bench/metrics_cost.py target/release/milena [--pairs 200] [--profile]
+    tests/run-python tests/bench/metrics_cost.py target/release/milena [--pairs 200] [--profile]
 
 Two runs of a benchmark differ by far more than metrics cost, so each part is measured alone:
 
@@ -26,10 +25,10 @@ import subprocess
 import time
 from pathlib import Path
 
-from first_ack import Connection, record_batch, string
 from harness.lab import Lab
 from harness.waiting import until
-from many_partitions import PRODUCE, Failure, Node, array
+from many_partitions import PRODUCE, Node
+from proofs.growth.wire import Link, array, record_batch, text
 
 TOPIC = "metrics-cost"
 PARTITIONS = 6
@@ -48,7 +47,7 @@ CLOCK = re.compile(r"SystemClock as .*>::now")
 TIMING = re.compile(r"milena_rpc::|milena_log::commit")
 
 # The layout of a response to Produce version 3 for one partition, with its length.
-ERROR_AT = 4 + 4 + 4 + len(string(TOPIC)) + 4 + 4
+ERROR_AT = 4 + 4 + 4 + len(text(TOPIC)) + 4 + 4
 RESPONSE_BYTES = ERROR_AT + 2 + 8 + 8 + 4
 
 
@@ -56,7 +55,7 @@ class Load:
     """A connection for each partition, which sends prepared requests."""
 
     def __init__(self, port: int, batch: bytes) -> None:
-        self.connections = [Connection("127.0.0.1", port) for _ in range(PARTITIONS)]
+        self.connections = [Link(port) for _ in range(PARTITIONS)]
         self.bursts = [request(index, batch) * IN_FLIGHT for index in range(PARTITIONS)]
 
     def run(self, seconds: float) -> int:
@@ -70,7 +69,7 @@ class Load:
         while not is_last:
             is_last = time.monotonic() >= deadline
             for connection, burst in zip(self.connections, self.bursts, strict=True):
-                check_responses(connection.read(IN_FLIGHT * RESPONSE_BYTES))
+                check_responses(connection.reader.read(IN_FLIGHT * RESPONSE_BYTES))
                 acknowledged += IN_FLIGHT
                 if not is_last:
                     connection.socket.sendall(burst)
@@ -78,23 +77,23 @@ class Load:
 
 
 def request(partition: int, batch: bytes) -> bytes:
-    header = struct.pack(">hhi", PRODUCE, 3, 0) + string(TOPIC)
+    header = struct.pack(">hhi", PRODUCE, 3, 0) + text(TOPIC)
     data = array([struct.pack(">ii", partition, len(batch)) + batch])
-    body = struct.pack(">hhi", -1, -1, 60_000) + array([string(TOPIC) + data])
+    body = struct.pack(">hhi", -1, -1, 60_000) + array([text(TOPIC) + data])
     frame: bytes = header + body
     return struct.pack(">i", len(frame)) + frame
 
 
 def check_responses(responses: bytes) -> None:
+    assert len(responses) == IN_FLIGHT * RESPONSE_BYTES, "the node closed the connection"
     for position in (ERROR_AT, ERROR_AT + 1):
-        if any(responses[position::RESPONSE_BYTES]):
-            raise Failure(f"a produce failed: {responses!r}")
+        assert not any(responses[position::RESPONSE_BYTES]), f"a produce failed: {responses!r}"
 
 
 def finish_scrape(scraper: http.client.HTTPConnection) -> None:
     response = scraper.getresponse()
     if response.status != 200 or b"kafka_server_" not in response.read():
-        raise Failure(f"a scrape failed with status {response.status}")
+        raise AssertionError(f"a scrape failed with status {response.status}")
 
 
 def thread_seconds(node: Node) -> dict[str, float]:
@@ -172,8 +171,7 @@ def print_counting_share(node: Node, load: Load) -> None:
     printed = subprocess.run(script, capture_output=True, check=True, text=True).stdout
     stacks = [sample.splitlines() for sample in printed.split("\n\n") if sample.strip()]
     counting = sum(is_counting(stack) for stack in stacks)
-    if counting == 0:
-        raise Failure("no sample is in the code that counts: has the binary symbols?")
+    assert counting != 0, "no sample is in the code that counts: has the binary symbols?"
 
     share = counting / len(stacks)
     error = 1.96 * math.sqrt(counting) / len(stacks)

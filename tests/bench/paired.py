@@ -1,12 +1,8 @@
 """Runs one measurement on a node of Milena and on a node of Apache Kafka, and prints both results as a table."""
 
 import argparse
-import os
-import sys
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-
-from proofs.transactions.support import clients, running, servers  # noqa: E402
+from proofs.transactions.support import clients, running, servers
 
 __all__ = ["clients", "compare", "numbers", "parser"]
 
@@ -27,7 +23,7 @@ def compare(measure, options, properties=()):
     own = ["group.initial.rebalance.delay.ms=0", *properties]
     rows = {}
     for server in [options.milena] if options.alone else [options.milena, "kafka"]:
-        with running("bench", servers.running(server, 1, own, "1g")) as cluster:
+        with running(servers.running(server, 1, own, "1g")) as cluster:
             for title, number in measure(cluster, options):
                 print(f"  {title}: {number:,.2f}", flush=True)
                 rows.setdefault(title, []).append(number)

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Measures the costs of many partitions in a cluster of three nodes, each broker and controller.
 
-    tests/bench/partitions.py target/release/milena [--kafka] [--partitions 10000] [--heap 1g] [--json]
+    tests/run-python tests/bench/partitions.py target/release/milena [--kafka] [--partitions 10000] [--heap 1g] [--json]
 
 Creates topics of 1,000 partitions with three replicas. Then measures the memory and processor time of the idle processes. Then
 kills one node, which leads a third of the partitions, and restarts it when all of them have another leader. The milena command line
@@ -18,11 +17,9 @@ import subprocess
 import sys
 import time
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-
-from harness import waiting  # noqa: E402
-from harness.servers import running  # noqa: E402
-from harness.usage import cpu_seconds, resident_mib  # noqa: E402
+from harness import waiting
+from harness.servers import running
+from harness.usage import cpu_seconds, resident_mib
 
 EACH = 1000
 IDLE_SECONDS = 20

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Measures the jobs a second, the latency and the CPU time of a share group on one node, compared with Apache Kafka.
 
 Workers (Java's KafkaShareConsumer, record_limit) share one partition with jobs of 100 bytes. Each polls, accepts what it got, and
@@ -10,9 +9,8 @@ Kafka acknowledges in memory and Milena on disk. Each job must be accepted once.
 import os
 import subprocess
 
-from paired import clients, compare, parser
 from harness.usage import cpu_seconds
-from proofs.transactions.support import Fault
+from paired import clients, compare, parser
 
 # title, workers, jobs a poll, jobs in a round, jobs a second (0: a backlog)
 LOADS = [
@@ -38,8 +36,7 @@ def measure(cluster, options):
             before = cpu_seconds(pid)
             result = load.stdout.readline()
             used = cpu_seconds(pid) - before
-        if load.returncode:
-            raise Fault(f"{title}: the load has failed")
+        assert not load.returncode, f"{title}: the load has failed"
 
         seconds, p50, p99 = map(float, result.split())
         if rate:

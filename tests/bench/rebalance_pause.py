@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Measures how long partitions are not read when a member of a consumer group (KIP-848) joins, leaves or dies, compared with Apache Kafka.
 
 The members are librdkafka's, with two partitions each. A partition pauses from its revocation, or the kill of its owner, until another

@@ -5,16 +5,13 @@ Each subject gets ten versions of an Avro record with 15 to 24 fields, about 1 K
 
 import http.client
 import json
-import os
 import statistics
 import sys
 import time
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-
-from harness.lab import Lab  # noqa: E402
-from harness.standalone import Companion, DefaultNode  # noqa: E402
-from harness.usage import peak_mib  # noqa: E402
+from harness.lab import Lab
+from harness.standalone import Companion, DefaultNode
+from harness.usage import peak_mib
 
 
 def call(connection, method, path, body=None):

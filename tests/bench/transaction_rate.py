@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Measures transactions a second and their latency on one node, compared with Apache Kafka.
 
 Each producer (franz-go, transaction version 2) writes a record of 100 bytes to one of three partitions, commits, and begins again.
@@ -9,9 +8,9 @@ record for each commit. Needs Java, Maven, pip and Go.
 import os
 import subprocess
 
-from paired import clients, compare, numbers, parser
 from harness.usage import cpu_seconds
-from proofs.transactions.support import PARTITIONS, Fault, until
+from paired import clients, compare, numbers, parser
+from proofs.transactions.support import PARTITIONS, until
 
 
 def measure(cluster, options):
@@ -28,12 +27,11 @@ def measure(cluster, options):
             before = cpu_seconds(pid)
             result = load.stdout.readline()
             used = cpu_seconds(pid) - before
-        if load.returncode:
-            raise Fault("a transaction has failed")
+        assert not load.returncode, "a transaction has failed"
         measured, commits, p50, p99 = map(float, result.split())
         until("all transactions end", lambda: cluster.is_stable(topic))  # noqa: B023
         if (found := sum(map(len, cluster.read(topic)))) != commits:
-            raise Fault(f"{commits:.0f} commits have left {found} records")
+            raise AssertionError(f"{commits:.0f} commits have left {found} records")
         title = "1 producer" if producers == 1 else f"{producers} producers"
         yield f"{title}: transactions a second", measured / options.seconds
         yield f"{title}: p50, ms", p50

@@ -12,7 +12,7 @@ import sys
 import tempfile
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, ClassVar
 
 from .programs import require_for
 from .waiting import LONGEST_PAUSE_SECONDS, PATIENCE_SECONDS, until
@@ -34,12 +34,17 @@ signal.signal(signal.SIGTERM, signal.default_int_handler)
 class Lab(contextlib.ExitStack):
     """A temporary folder. Leaving the lab ends its processes, and removes the folder. KEEP_FAILED=1 keeps it after a failure."""
 
+    # pytest does not pass the failure of a test through its fixtures.
+    unfinished: ClassVar[list["Lab"]] = []
+
     def __init__(self, parent: str | Path | None = None) -> None:
         super().__init__()
         self.folder = Path(tempfile.mkdtemp(prefix="milena-test-", dir=parent))
         # Postgres may run as another user.
         self.folder.chmod(0o711)
         self.push(self._remove_folder)
+        self.has_failed = False
+        Lab.unfinished.append(self)
 
     def properties(self, name: str, settings: Settings) -> Path:
         """A key whose value is None is left out."""
@@ -55,12 +60,18 @@ class Lab(contextlib.ExitStack):
             lines += log.read_text(errors="replace").splitlines()[-LOG_LINES_SHOWN:]
         return "\n".join(lines)
 
+    def note_failure(self) -> str:
+        """Returns the logs."""
+        self.has_failed = True
+        return self.logs()
+
     def _remove_folder(self, failure: object, *_: object) -> None:
+        Lab.unfinished.remove(self)
         if failure:
-            print(self.logs(), file=sys.stderr)
-            if os.environ.get("KEEP_FAILED"):
-                print(f"kept: {self.folder}", file=sys.stderr)
-                return
+            print(self.note_failure(), file=sys.stderr)
+        if self.has_failed and os.environ.get("KEEP_FAILED"):
+            print(f"kept: {self.folder}", file=sys.stderr)
+            return
         # The child of a killed process may still be writing.
         shutil.rmtree(self.folder, ignore_errors=True)
 

@@ -3,17 +3,16 @@
 `python3 -m harness.programs` does all downloads ahead of the tests.
 """
 
+import importlib
 import os
 import shutil
 import subprocess
 import sys
 import unittest
 from pathlib import Path
-from types import TracebackType
 
 ROOT = Path(__file__).resolve().parents[2]
-# `cargo xtask qualify` knows this exit code.
-SCRIPT_SKIPPED = 77
+TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 
 
 class MissingProgram(Exception):
@@ -21,16 +20,6 @@ class MissingProgram(Exception):
 
     def __init__(self, program: str, remedy: str) -> None:
         super().__init__(f"{program} is missing: {remedy}")
-
-
-def _end_script(kind: type[BaseException], error: BaseException, traceback: TracebackType | None) -> None:
-    if isinstance(error, MissingProgram):
-        print(f"missing program: {error}")
-        sys.exit(SCRIPT_SKIPPED)
-    sys.__excepthook__(kind, error, traceback)
-
-
-sys.excepthook = _end_script
 
 
 def require_for(program: object) -> None:
@@ -43,18 +32,31 @@ def require_for(program: object) -> None:
 
 
 def milena() -> str:
-    """$MILENA, or else a release build."""
-    if not os.environ.get("MILENA"):
-        os.environ["MILENA"] = subprocess.check_output([ROOT / "tests/harness/milena"], text=True).strip()
-    return os.environ["MILENA"]
+    return _given_or_optimised("MILENA", "milena", "milena")
 
 
 def simulator() -> str:
-    """$MILENA_SIM, or else an optimised build."""
-    if not os.environ.get("MILENA_SIM"):
-        subprocess.run(["cargo", "build", "--quiet", "--profile=sim", "-p", "milena-sim", "--bin", "sim"], cwd=ROOT, check=True)
-        os.environ["MILENA_SIM"] = str(ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "sim/sim")
-    return os.environ["MILENA_SIM"]
+    return _given_or_optimised("MILENA_SIM", "milena-sim", "sim")
+
+
+def _given_or_optimised(variable: str, package: str, program: str) -> str:
+    if not os.environ.get(variable):
+        subprocess.run(["cargo", "build", "--quiet", "--profile=campaign", "--features=shared-build", "-p", package], cwd=ROOT, check=True)
+        os.environ[variable] = str(TARGET / "campaign" / program)
+    return os.path.abspath(os.environ[variable])
+
+
+def python_packages(name: str, *packages: str) -> str:
+    """Makes packages importable that only a few proofs need, and returns their folder."""
+    folder = TARGET / "programs" / f"python-{name}"
+    installed = folder / "installed"
+    if not installed.exists() or installed.read_text() != str(packages):
+        subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--no-compile", "--upgrade", "--target", folder, *packages], check=True)
+        installed.write_text(str(packages))
+
+    sys.path.insert(0, str(folder))
+    importlib.invalidate_caches()
+    return str(folder)
 
 
 def chromium() -> str:
@@ -125,6 +127,15 @@ def postgres() -> Path:
     if versions := list(Path("/usr/lib/postgresql").glob("*/bin/initdb")):
         return max(versions).parent
     return Path(_in_path("initdb", "apt-get install postgresql, or set POSTGRES_BIN")).resolve().parent
+
+
+def new_postgres() -> Path:
+    return _from_conda_forge("postgres", "POSTGRES_BIN", "postgresql=18")
+
+
+def opensearch() -> Path:
+    """The conda environment with OpenSearch and its JVM."""
+    return _from_conda_forge("opensearch", "OPENSEARCH_BIN", "opensearch=3.5").parent
 
 
 def mysql() -> Path:

@@ -9,10 +9,10 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 import pytest
-from proofs.growth.wire import crc32c, varint
 from harness import programs, servers
 from harness.lab import Settings
 from harness.waiting import until, until_equal
+from proofs.growth.wire import crc32c, varint
 from twin import codec
 from twin.link import Error, Link, errors, request
 from twin.schema import Message

@@ -29,7 +29,7 @@ def exists(test: str) -> bool:
     if not file.is_file():
         return False
 
-    # Some proofs in Python are scripts, whose checks are functions of any name.
+    # The checks of some proofs in Python are functions of any name.
     definition = r"#\[test\]\s+(?:#\[.*\]\s+)*fn (\w+)\(" if file.suffix == ".rs" else r"(?m)^def (\w+)\("
     return name in re.findall(definition, file.read_text("utf-8"))
 

@@ -5,12 +5,12 @@ import re
 import socket
 from contextlib import closing
 
-from proofs.growth.wire import blob, pack, text
 from harness import programs
 from harness.cluster import Cluster
 from harness.lab import Lab, Settings, free_port, run
 from harness.waiting import PATIENCE_SECONDS, until, until_equal
 from harness.web import send
+from proofs.growth.wire import blob, pack, text
 from twin.link import Link, request
 
 PRODUCE = 0

@@ -1,6 +1,6 @@
 """`milena-sim test` as a user runs it. The faults here strike at a request that the program waits for, so no speed matters.
 
-`tests/proofs/applications/run` has all bugs and languages.
+`tests/proofs/applications` has all bugs and languages.
 """
 
 import fcntl

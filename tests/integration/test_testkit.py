@@ -1,4 +1,4 @@
-"""The mode for tests, and the sources in testkit that use it. tests/proofs/dist/testkit.py tests the built packages."""
+"""The mode for tests, and the sources in testkit that use it. tests/proofs/dist/test_testkit.py tests the built packages."""
 
 import json
 import os
@@ -13,8 +13,8 @@ from harness import programs, web
 from harness.java import LOGGING, QUICK_START
 from harness.lab import run
 from harness.waiting import PATIENCE_SECONDS, until
-from proofs.kafka_suite.build import jars
 from milena_kafka import Broker, BrokerWithCompanions, Cluster, MilenaError
+from proofs.kafka_suite.build import jars
 
 SOURCES = programs.ROOT / "testkit"
 TESTS = programs.ROOT / "tests/integration/testkit"

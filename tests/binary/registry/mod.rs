@@ -1,5 +1,5 @@
 //! The Schema Registry with the real binary: the child of `milena serve`, validation in
-//! the broker, and kills. `tests/proofs/registry/run` tries the whole API with the official client.
+//! the broker, and kills. `tests/proofs/registry` tries the whole API with the official client.
 
 mod schemas;
 

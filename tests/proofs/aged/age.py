@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Ages a cluster through real releases of Kafka: age.py FOLDER
 
 A broker runs Kafka 2.8 on ZooKeeper, first with the formats of 0.10. Kafka 3.9 migrates it to KRaft, and Kafka 4.3

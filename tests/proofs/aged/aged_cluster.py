@@ -3,9 +3,7 @@
 import os
 import signal
 import subprocess
-import sys
 from pathlib import Path
-
 
 from harness import programs
 from harness.lab import Lab, Process, run
@@ -95,7 +93,7 @@ class Cluster(Lab):
 
     def start(self, name: str, release: str, settings: Settings, main: str = "kafka.Kafka") -> None:
         if release == MILENA:
-            command = [os.environ["MILENA"], "serve", "--set=http.listeners=", "--config"]
+            command = [programs.milena(), "serve", "--set=http.listeners=", "--config"]
         else:
             command = [*java(release, f"{name}.log"), main]
         self.processes[name] = Process(self, name, [*command, self.properties(name, settings)], cwd=self.folder)

@@ -23,6 +23,8 @@ from harness.minio import Minio
 
 from .store import BUCKET, config_for
 
+pytestmark = [pytest.mark.section("backup-cost"), pytest.mark.measure]
+
 MEGABYTES = int(os.environ.get("MEGABYTES", "1000"))
 CHECKPOINTS = int(os.environ.get("CHECKPOINTS", "50"))
 RECORD_BYTES = 10_000

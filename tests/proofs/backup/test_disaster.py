@@ -9,14 +9,18 @@ import shutil
 import time
 from collections import Counter
 
+import pytest
 from harness import programs
 from harness.cluster import Cluster
 from harness.lab import Lab, Process, run
 from harness.minio import Minio
 from harness.waiting import until
+
 from proofs.mirror.applications import KEYS, Tally
 
 from .store import config_for
+
+pytestmark = pytest.mark.section("backup-disaster")
 
 QUERIES = """
 SET 'processing.guarantee' = 'exactly_once_v2';

@@ -4,12 +4,15 @@ import json
 import signal
 
 import pytest
-from proofs.aged.aged_cluster import NEWEST, OLDEST
 from harness import programs
 from harness.cluster import Cluster
 from harness.lab import Lab, Process, run
+
+from proofs.aged.aged_cluster import NEWEST, OLDEST
 from proofs.mirror.applications import Tally
 from proofs.mirror.source import Kafka
+
+pytestmark = pytest.mark.section("backup-kafka")
 
 
 def facts(brokers: str) -> dict[str, object]:

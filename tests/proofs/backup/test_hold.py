@@ -4,11 +4,14 @@ import re
 import signal
 import time
 
+import pytest
 from confluent_kafka import ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 from harness.cluster import Cluster
 from harness.lab import Lab
 from harness.waiting import PATIENCE_SECONDS
+
+pytestmark = [pytest.mark.section("backup-hold"), pytest.mark.measure]
 
 GROUPS = 4_000
 PARTITIONS = 50

@@ -3,6 +3,7 @@
 import json
 import time
 
+import pytest
 from confluent_kafka import Consumer, Producer
 from harness import programs
 from harness.lab import Lab, run
@@ -12,6 +13,8 @@ from harness.waiting import PATIENCE_SECONDS, until
 
 from .store import BUCKET, config_for
 from .test_disaster import erase, start_with
+
+pytestmark = pytest.mark.section("backup-locked")
 
 
 def write(cluster: SecuredCluster, topic: str, values: list[str]) -> None:

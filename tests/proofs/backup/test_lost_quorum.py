@@ -13,6 +13,8 @@ from harness.lab import Lab, Settings, run
 from harness.secured import SecuredCluster
 from harness.waiting import PATIENCE_SECONDS, until
 
+pytestmark = pytest.mark.section("recovery-features")
+
 PARTITIONS = 4
 LOST = (2, 3)
 

@@ -6,27 +6,29 @@ import json
 import os
 import signal
 import subprocess
-import sys
 import time
 
-sys.dont_write_bytecode = True
 HERE = os.path.dirname(os.path.abspath(__file__))
 
-from harness import postgres, programs, worker  # noqa: E402
-from harness.debezium import group  # noqa: E402
-from harness.java import LOGGING, RELEASE_WITH_FILE_CONNECTORS  # noqa: E402
-from harness.lab import run  # noqa: E402
-from harness.standalone import DefaultNode  # noqa: E402
-from harness.usage import peak_mib  # noqa: E402
-from harness.waiting import until  # noqa: E402
+from harness import postgres, programs, worker
+from harness.debezium import group
+from harness.java import LOGGING, RELEASE_WITH_FILE_CONNECTORS
+from harness.lab import run
+from harness.standalone import DefaultNode
+from harness.usage import peak_mib
+from harness.waiting import until
 
 SOURCE = "io.debezium.connector.postgresql.PostgresConnector"
 JSON = worker.JSON_CONVERTER
 
 
 def expect(what, got, expected):
-    if got != expected:
-        sys.exit(f"FAILED: {what}: {str(got)[:600]}, expected {str(expected)[:600]}")
+    assert got == expected, f"{what}: {str(got)[:600]}, expected {str(expected)[:600]}"
+
+
+def public_configurations():
+    """The JSON files in $CONFIGURATIONS. They come from other projects, and run as they are, apart from addresses."""
+    return os.environ.get("CONFIGURATIONS", "").split()
 
 
 class Postgres(postgres.Postgres):
@@ -150,8 +152,7 @@ class Worker(worker.Worker):
         for name in names:
             status, body = self.call("GET", f"/connectors/{name}/status")
             for task in body["tasks"] if status == 200 else []:
-                if task["state"] == "FAILED":
-                    sys.exit(f"FAILED: {name} in {self.name}: {task.get('trace', '')[:3000]}")
+                assert task["state"] != "FAILED", f"{name} in {self.name}: {task.get('trace', '')[:3000]}"
         return True
 
 

@@ -10,6 +10,7 @@ from harness.cluster import ALL_SERVICES, Cluster
 from harness.lab import Lab
 from harness.waiting import until
 from playwright.sync_api import ViewportSize
+
 from proofs.console.shop import Shop
 
 MANUAL = Path(__file__).parents[3] / "docs" / "pictures"

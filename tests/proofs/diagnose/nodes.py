@@ -1,15 +1,13 @@
-"""Nodes and clients on this machine for `faults.py`. Leaving a `Lab` ends all of its processes."""
+"""Nodes and clients on this machine for `test_faults.py`. Leaving a `Lab` ends all of its processes."""
 
 import json
 import os
 import subprocess
-import sys
 import time
 from collections import defaultdict
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
-
 
 import harness.lab
 from harness.cluster import CLUSTER_ID, replication
@@ -24,8 +22,7 @@ Settings = dict[str, object]
 
 
 def check(is_so: object, sentence: str) -> None:
-    if not is_so:
-        raise SystemExit(f"FAILED: {sentence}")
+    assert is_so, f"{sentence}"
     print(f"ok: {sentence}", flush=True)
 
 
@@ -58,8 +55,7 @@ class Lab(harness.lab.Lab):
     def until_serving(self, node: int) -> None:
         log = self.folder / f"node{node}.log"
         until(f"node {node} starts", lambda: "listening on" in log.read_text() or self.nodes[node].poll())
-        if self.nodes[node].poll():
-            raise SystemExit(f"FAILED: node {node} has ended: {log.read_text()}")
+        assert not self.nodes[node].poll(), f"node {node} has ended: {log.read_text()}"
 
     def restart(self, node: int, *settings: str, under: Sequence[str] = ()) -> None:
         self.nodes[node].terminate()
@@ -105,8 +101,7 @@ class Lab(harness.lab.Lab):
 
     def milena(self, *arguments: str, text: str = "") -> str:
         done = self.run(*arguments, text=text)
-        if done.returncode != 0:
-            raise SystemExit(f"FAILED: milena {' '.join(arguments)}: {done.stderr}")
+        assert done.returncode == 0, f"milena {' '.join(arguments)}: {done.stderr}"
         return done.stdout
 
     def kcat(self, name: str, *arguments: str) -> Process:
@@ -138,7 +133,7 @@ class Lab(harness.lab.Lab):
             time.sleep(0.5)
 
         done = self.run(*command.split())
-        raise SystemExit(f"FAILED: {command} has no {code} with {words}:\n{done.stdout}{done.stderr}")
+        raise AssertionError(f"{command} has no {code} with {words}:\n{done.stdout}{done.stderr}")
 
     def is_healthy(self, command: str) -> bool:
         report = self.report(command)
@@ -148,5 +143,5 @@ class Lab(harness.lab.Lab):
         for command in commands:
             if not self.is_healthy(command):
                 done = self.run(*command.split())
-                raise SystemExit(f"FAILED: {command} on a healthy cluster:\n{done.stdout}{done.stderr}")
+                raise AssertionError(f"{command} on a healthy cluster:\n{done.stdout}{done.stderr}")
             print(f"ok: {command}: nothing", flush=True)

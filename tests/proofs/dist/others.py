@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Runs the Kafka services of other people's Compose files on the image, and prints what becomes of each file.
 
     COMPOSE_FILES="FILE..." tests/proofs/dist/others.py [IMAGE]      without an archive, takes that in target/dist

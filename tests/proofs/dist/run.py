@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Tests the packages of `cargo xtask dist` as their users run them.
 
-    tests/proofs/dist/run.py [DIRECTORY]      without a directory of packages, builds them
+    tests/run-python tests/proofs/dist/run.py [DIRECTORY]      without a directory of packages, builds them
 
 It runs in a network of its own, so it needs root. It also needs iproute2, util-linux, kcat, skopeo,
 umoci, helm and docker-compose, but no container engine.
@@ -19,10 +18,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from proofs.dist import brought
-from proofs.dist import deployments
-from proofs.dist import modules
-from proofs.dist import stock_client
+from proofs.dist import brought, deployments, modules, stock_client
 from proofs.dist.engine import PATIENCE_SECONDS, Container, Engine, run, wait_until
 
 ROOT = Path(__file__).resolve().parents[3]

@@ -11,9 +11,8 @@ ROOT = os.path.join(HERE, "..", "..", "..")
 TARGET = os.path.abspath(os.path.join(os.environ.get("CARGO_TARGET_DIR", os.path.join(ROOT, "target")), "groups"))
 MEMBERS = os.path.join(HERE, "members")
 
-# Java's client has the version of tests/harness/peer-kafka/pom.xml
+# Java's client has the version of tests/harness/peer-kafka/pom.xml, and librdkafka that of tests/tutorial/requirements.txt
 VERSIONS = {
-    "confluent-kafka": "2.15.1",  # PyPI; contains librdkafka of the same version
     "kafkajs": "2.2.4",  # npm
     "github.com/twmb/franz-go": "v1.22.2",  # Go module
     "confluent-kafka-rust": "1.0.0",  # the crate confluent-kafka
@@ -22,8 +21,7 @@ VERSIONS = {
 
 def run(*command, cwd=None, env=None):
     done = subprocess.run(command, cwd=cwd, env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-    if done.returncode != 0:
-        raise SystemExit(f"{' '.join(command)}: status {done.returncode}\n{done.stdout}{done.stderr}")
+    assert done.returncode == 0, f"{' '.join(command)}: status {done.returncode}\n{done.stdout}{done.stderr}"
     return done.stdout.strip()
 
 
@@ -51,12 +49,6 @@ def package(name):
     return f"{name}-{VERSIONS[name]}"
 
 
-def librdkafka():
-    name = "confluent-kafka"
-    wanted = f"{name}=={VERSIONS[name]}"
-    return once(package(name), lambda folder: run("python3", "-m", "pip", "install", "--quiet", "--target", folder, wanted))
-
-
 def java(source, level="warn", streams=False):
     """The command of a Java program that uses Apache Kafka's jars. Log lines go to standard error."""
     name = os.path.basename(source).removesuffix(".java")
@@ -73,7 +65,7 @@ def java_member():
 
 
 def librdkafka_member():
-    return ["python3", os.path.join(MEMBERS, "member.py")], {"PYTHONPATH": librdkafka()}
+    return [sys.executable, os.path.join(MEMBERS, "member.py")], {}
 
 
 def kafkajs_member():

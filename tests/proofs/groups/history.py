@@ -13,7 +13,6 @@ exception are records whose reader was killed before it committed: they are read
 """
 
 import collections
-import unittest
 
 
 class History:
@@ -77,39 +76,3 @@ class History:
             committed = self.committed[partition]
             self.faults.append(f"{who} committed {offset} of partition {partition} after a commit of {committed}")
         self.committed[partition] = offset
-
-
-class JudgeTest(unittest.TestCase):
-    def faults(self, *lines):
-        history = History()
-        for line in lines:
-            history.add(line)
-        return history.faults
-
-    def test_records_in_order_from_several_members_are_right(self):
-        self.assertEqual([], self.faults("a record 0 0 0", "b record 1 0 0", "a committed 0 1", "b record 0 1 1"))
-
-    def test_a_missed_record_is_a_fault(self):
-        self.assertIn("nobody has read 1", self.faults("a record 0 0 0", "a record 0 2 2")[0])
-
-    def test_a_wrong_value_is_a_fault(self):
-        self.assertIn("got the value 7", self.faults("a record 0 0 7")[0])
-
-    def test_only_uncommitted_records_of_a_killed_member_are_read_again(self):
-        read = ["a record 0 0 0", "a committed 0 1", "a record 0 1 1", "a record 0 2 2"]
-        self.assertIn("a was not killed", self.faults(*read, "b record 0 1 1")[0])
-        killed = [*read, "journey killed a"]
-        self.assertEqual([], self.faults(*killed, "b record 0 1 1", "b record 0 2 2", "b record 0 3 3"))
-        self.assertIn("again after a commit of 1", self.faults(*killed, "b record 0 0 0")[0])
-        self.assertIn("nobody has read 2", self.faults(*killed, "b record 0 1 1", "b record 0 3 3")[0])
-
-    def test_while_a_broker_is_down_uncommitted_records_may_be_read_again(self):
-        read = ["a record 0 0 0", "a committed 0 1", "journey unsettled", "a record 0 1 1"]
-        self.assertEqual([], self.faults(*read, "journey settled", "b record 0 1 1"))
-        self.assertEqual([], self.faults(*read, "a record 0 2 2", "b record 0 1 1", "a record 0 3 3"))
-        self.assertIn("nobody has read 2", self.faults(*read, "b record 0 1 1", "a record 0 3 3")[0])
-        self.assertEqual([], self.faults(*read, "b record 0 1 1", "b committed 0 2", "a record 0 1 1"))
-        self.assertIn("again after a commit of 1", self.faults(*read, "b record 0 0 0")[0])
-
-    def test_commits_never_go_back(self):
-        self.assertIn("committed 1", self.faults("a committed 0 2", "b committed 0 1")[0])

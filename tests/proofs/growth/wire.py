@@ -3,6 +3,7 @@
 import itertools
 import socket
 import struct
+import time
 from collections.abc import Iterable
 from typing import NamedTuple
 
@@ -56,6 +57,14 @@ def crc32c(data: bytes) -> int:
     return crc ^ 0xFFFFFFFF
 
 
+def record_batch(value: bytes) -> bytes:
+    """A batch of one record without key, headers and producer id."""
+    record = b"\0\0\0\1" + varint(2 * len(value)) + value + b"\0"
+    now = int(time.time() * 1000)
+    checked = pack("hiqqqhi", 0, 0, now, now, -1, -1, -1) + array([varint(2 * len(record)) + record])
+    return pack("q", 0) + blob(pack("ibI", -1, 2, crc32c(checked)) + checked)
+
+
 class Reply:
     def __init__(self, data: bytes) -> None:
         self.data = data
@@ -65,9 +74,12 @@ class Reply:
         self.position += count
         return self.data[self.position - count : self.position]
 
+    def numbers(self, layout: str) -> tuple[int, ...]:
+        return struct.unpack(">" + layout, self.take(struct.calcsize(">" + layout)))
+
     def number(self, layout: str) -> int:
         """Reads the numbers of `layout`, and returns the last."""
-        return int(struct.unpack(">" + layout, self.take(struct.calcsize(">" + layout)))[-1])
+        return self.numbers(layout)[-1]
 
     def text(self) -> str:
         return self.take(max(self.number("h"), 0)).decode()

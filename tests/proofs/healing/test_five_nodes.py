@@ -14,6 +14,7 @@ from confluent_kafka.admin import AdminClient
 from harness.cluster import Cluster, replication
 from harness.lab import Lab, Settings
 from harness.waiting import until
+
 from proofs.sick_node.faults import Disk
 from proofs.sick_node.trial import PARTITIONS, TOPIC, Traffic
 

@@ -69,7 +69,7 @@ def repeat_alone(test: str, pool: Pool, results: Results) -> None:
 
 
 def parse_options() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="tests/proofs/kafka_suite/run", description=__doc__)
+    parser = argparse.ArgumentParser(prog="tests/run-python -m proofs.kafka_suite", description=__doc__)
     parser.add_argument("pattern", nargs="?", default="", help="a regular expression for class#method")
     parser.add_argument("--list", action="store_true", help="only print the names")
     parser.add_argument("--kafka", action="store_true", help="run on Apache Kafka, and expect no difference")

@@ -13,11 +13,10 @@ from pathlib import Path
 from harness import programs
 from harness.lab import Command, run
 
+from proofs.groups import clients
+
 from .model import ABORT_KEY, COMMIT_KEY, Kind, Record
 from .topic import Topic
-
-
-from proofs.groups import clients
 
 LIBRARIES = ["java", "librdkafka", "kafkajs", "kafka-go", "sarama", "franz-go", "kafka-python", "aiokafka"]
 READERS = Path(__file__).with_name("readers")

@@ -16,6 +16,8 @@ from .model import Kind, assert_same
 from .topic import SETTINGS, Topic
 from .writes import Batch, Marker, transactions, unique_keys, updates
 
+pytestmark = pytest.mark.section("kafka-pasts")
+
 OTHER = {1: 2, 2: 1}
 VISIBLE = {"read_committed": [Kind.COMMITTED], "read_uncommitted": [Kind.COMMITTED, Kind.ABORTED]}
 

@@ -2,9 +2,10 @@
 
 import re
 
-from proofs.aged.aged_cluster import NEWEST, java
 from harness.cluster import replication
 from harness.lab import Lab, Process, free_port, run
+
+from proofs.aged.aged_cluster import NEWEST, java
 
 
 class Broker(Process):

@@ -9,7 +9,6 @@ import os
 import time
 
 import pytest
-from proofs.aged.aged_cluster import CACHE, NEWEST, jars
 from harness import programs
 from harness.cluster import Cluster
 from harness.java import LOGGING, Java
@@ -17,7 +16,11 @@ from harness.lab import Lab, Process, run
 from harness.usage import cpu_seconds, peak_mib
 from harness.waiting import until
 
+from proofs.aged.aged_cluster import CACHE, NEWEST, jars
+
 from .source import Kafka
+
+pytestmark = [pytest.mark.section("mirror-cost"), pytest.mark.measure]
 
 RECORDS = int(os.environ.get("RECORDS", "3000000"))
 

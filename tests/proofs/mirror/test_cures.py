@@ -1,12 +1,16 @@
 """The manual's cures for a partition that has stopped. Those for gaps and tombstones run in sim/sites."""
 
-from proofs.aged.aged_cluster import OLDEST
+import pytest
 from harness import programs
 from harness.cluster import Cluster
 from harness.lab import Lab, free_port, run
 from harness.waiting import until
 
+from proofs.aged.aged_cluster import OLDEST
+
 from .source import Kafka
+
+pytestmark = pytest.mark.section("mirror-cures")
 
 
 def until_described(target: Cluster, words: str) -> None:

@@ -4,14 +4,17 @@ import json
 import os
 
 import pytest
-from proofs.aged.aged_cluster import NEWEST, OLDEST
 from harness import programs
 from harness.cluster import Cluster
 from harness.lab import Lab, run
 from harness.waiting import until
 
+from proofs.aged.aged_cluster import NEWEST, OLDEST
+
 from .applications import KEYS, Tally
 from .source import Kafka
+
+pytestmark = pytest.mark.section("mirror-kafka")
 
 
 @pytest.mark.parametrize("release", [NEWEST, OLDEST])

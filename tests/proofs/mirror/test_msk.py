@@ -19,6 +19,8 @@ from harness import programs
 from harness.cluster import Cluster
 from harness.lab import Lab, free_port, run
 
+pytestmark = pytest.mark.section("mirror-msk")
+
 REGION = "eu-west-1"
 KEYS = {"AWS_ACCESS_KEY_ID": "DUMMY", "AWS_SECRET_ACCESS_KEY": "dummy/secret", "AWS_SESSION_TOKEN": "dummy+token="}
 SASL_HANDSHAKE, SASL_AUTHENTICATE, SASL_AUTHENTICATION_FAILED = 17, 36, 58
@@ -98,6 +100,7 @@ def serve(client: socket.socket, broker: socket.socket, has_throttled: threading
 
 
 def test_commands_mirrors_and_backups_log_in_with_iam(monkeypatch: pytest.MonkeyPatch) -> None:
+    programs.python_packages("msk", "aws-msk-iam-sasl-signer-python==1.0.2", "botocore==1.45.11")
     for name, value in (KEYS | {"AWS_REGION": REGION, "AWS_EC2_METADATA_DISABLED": "true"}).items():
         monkeypatch.setenv(name, value)
 

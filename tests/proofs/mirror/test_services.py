@@ -5,12 +5,15 @@ import signal
 from http import HTTPStatus
 from typing import Any
 
+import pytest
 from harness.cluster import Cluster
 from harness.lab import Lab, free_port
 from harness.waiting import until
 from harness.web import send
 
 from .applications import file_sink
+
+pytestmark = pytest.mark.section("mirror-services")
 
 SERVICES = ("registry", "connect", "sql")
 

@@ -5,15 +5,18 @@ import sys
 from pathlib import Path
 
 import pytest
-from proofs.aged.aged_cluster import NEWEST
 from harness import programs
 from harness.cluster import Cluster
 from harness.lab import Lab, run
 from harness.waiting import until
 from harness.worker import Worker
 
+from proofs.aged.aged_cluster import NEWEST
+
 from .applications import KEYS, Application, Tally, file_sink
 from .source import Kafka
+
+pytestmark = pytest.mark.section("mirror-waves")
 
 HERE = Path(__file__).parent
 
@@ -41,7 +44,9 @@ def finish(before: Application, after: Application, suffixes: list[str]) -> list
     return written()
 
 
-def test_nothing_is_lost_or_doubled() -> None:
+def test_nothing_is_lost_or_doubled(monkeypatch: pytest.MonkeyPatch) -> None:
+    # Without six, kafka-python 2.0.2 does not import on Python 3.12.
+    monkeypatch.setenv("PYTHONPATH", programs.python_packages("old-client", "kafka-python==2.0.2", "six==1.17.0"))
     with Lab() as lab:
         run([programs.go(), "build", "-buildvcs=false", "-o", lab.folder / "echo"], cwd=HERE / "echo")
         kafka = Kafka(lab, NEWEST)

@@ -4,15 +4,14 @@ import base64
 import contextlib
 import json
 import subprocess
-import sys
 import threading
 import urllib.parse
 from pathlib import Path
 from typing import Any
 
-
 from harness.lab import Lab, Process, free_port, run
 from harness.web import send
+
 from proofs.connect.support import Postgres
 
 CLUSTER_ID = "bW9uaXRvcmVkLWNsdXN0ZQ"
@@ -143,13 +142,13 @@ class Deployment:
             for child in children.read_text().split():
                 if service in Path(f"/proc/{child}/cmdline").read_text().split("\0")[1]:
                     return int(child)
-        sys.exit(f"FAILED: node 1 has no process for {service}")
+        raise AssertionError(f"node 1 has no process for {service}")
 
     def milena(self, *arguments: str, stdin: str = "", check: bool = True) -> bool:
         command = [self.binary, *arguments, "-b", self.address("client1")]
         done = subprocess.run(command, input=stdin, text=True, capture_output=True, check=False)
         if check and done.returncode != 0:
-            sys.exit(f"FAILED: milena {' '.join(arguments)}: {done.stderr}")
+            raise AssertionError(f"milena {' '.join(arguments)}: {done.stderr}")
         return done.returncode == 0
 
     def http(self, listener: str, method: str, path: str, body: Any = None, has_login: bool = True) -> int:

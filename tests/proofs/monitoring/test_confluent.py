@@ -18,6 +18,7 @@ from confluent_kafka import Consumer, Producer
 from harness.cluster import Cluster
 from harness.lab import Lab, Settings, free_port
 from harness.waiting import until, until_equal
+
 from proofs.monitoring.prometheus import Prometheus, expressions
 
 DASHBOARDS = ("kafka-cluster-kraft", "kafka-topics-kraft")

@@ -1,4 +1,4 @@
-"""Confluent's Python client and serialisers, unchanged. Producers use one instance and consumers another. Start with ./run."""
+"""Confluent's Python client and serialisers, unchanged. Producers use one instance and consumers another."""
 
 import json
 import os
@@ -6,18 +6,21 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
+from harness import programs
+
+programs.python_packages("registry", "confluent-kafka[avro,protobuf,json,schemaregistry,rules]==2.16.2")
+
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 from confluent_kafka.schema_registry import Schema, SchemaRegistryClient, SchemaRegistryError, header_schema_id_serializer
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer
 from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
+from confluent_kafka.schema_registry.rule_registry import RuleRegistry
 from confluent_kafka.schema_registry.rules.encryption.encrypt_executor import FieldEncryptionExecutor
 from confluent_kafka.schema_registry.rules.encryption.localkms.local_driver import LocalKmsDriver
-from confluent_kafka.schema_registry.rule_registry import RuleRegistry
 from confluent_kafka.serialization import MessageField, SerializationContext
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory, timestamp_pb2
-
 from harness.lab import Lab, free_port
 from harness.servers import running
 from harness.standalone import Companion, DefaultNode

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The CPU that a broker needs to take and to serve a GB over TLS: Milena and Apache Kafka, side by side in one run.
 
 kcat writes records of 1,000 bytes with acks=all, and reads them back. Both brokers use TLS 1.3 with AES-256-GCM and their

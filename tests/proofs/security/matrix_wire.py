@@ -8,17 +8,14 @@ import functools
 import glob
 import io
 import json
-import os
 import re
 import socket
 import struct
-import subprocess
 import zipfile
 
-from proofs.security.support import PEER_KAFKA
+from harness import programs
 
-# support has added its directory to the path
-from bench.first_ack import crc32c  # isort: skip
+from proofs.growth.wire import crc32c, text, varint
 
 NUMBERS = {"bool": "?", "int8": "b", "int16": "h", "uint16": "H", "int32": "i", "int64": "q", "float64": "d"}
 NO_ID = bytes(16)
@@ -26,8 +23,7 @@ NO_ID = bytes(16)
 
 @functools.cache
 def jar():
-    libraries = subprocess.check_output([os.path.join(os.path.dirname(PEER_KAFKA), "fetch")], text=True).strip()
-    return zipfile.ZipFile(glob.glob(f"{libraries}/kafka-clients-*[0-9].jar")[0])
+    return zipfile.ZipFile(glob.glob(f"{programs.kafka_jars()}/kafka-clients-*[0-9].jar")[0])
 
 
 @functools.cache
@@ -43,10 +39,6 @@ def has(versions, version):
         return False
     first, _, last = versions.rstrip("+").partition("-")
     return int(first) <= version and (versions.endswith("+") or version <= int(last or first))
-
-
-def varint(number):
-    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
 
 
 def read_varint(source):
@@ -129,19 +121,24 @@ class Codec:
 class Client:
     """One user's connection, with SASL/PLAIN. The password is the name. It connects again after it was closed."""
 
-    def __init__(self, port, user):
+    def __init__(self, port, user, client_id="matrix", source="127.0.0.1"):
+        self.client_id, self.source = client_id, source
         self.port, self.user, self.socket = port, user, None
+
+    def log_in(self):
+        self.socket = socket.create_connection(("127.0.0.1", self.port), timeout=120, source_address=(self.source, 0))
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.ask("SaslHandshake", 1, Mechanism="PLAIN")
+        login = self.ask("SaslAuthenticate", 2, AuthBytes=f"\0{self.user}\0{self.user}".encode())
+        assert login["ErrorCode"] == 0, login
 
     def send(self, api, version, **message):
         if self.socket is None:
-            self.socket = socket.create_connection(("127.0.0.1", self.port), timeout=120)
-            self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            self.ask("SaslHandshake", 1, Mechanism="PLAIN")
-            login = self.ask("SaslAuthenticate", 2, AuthBytes=f"\0{self.user}\0{self.user}".encode())
-            assert login["ErrorCode"] == 0, login
+            self.log_in()
         codec = Codec(api, "Request", version)
-        frame = struct.pack(">hhih", codec.top["apiKey"], version, 1, 6) + b"matrix" + bytes(codec.is_flexible) + codec.encode(message)
+        frame = struct.pack(">hhi", codec.top["apiKey"], version, 1) + text(self.client_id) + bytes(codec.is_flexible) + codec.encode(message)
         self.socket.sendall(struct.pack(">i", len(frame)) + frame)
+        return len(frame)
 
     def receive(self, api, version):
         """The response, or `{"Closed": True}`."""

@@ -10,16 +10,14 @@
 import contextlib
 import os
 import subprocess
-import sys
 
-
-from harness.cluster import CLUSTER_ID  # noqa: E402, F401
-from harness.java import Java  # noqa: E402
-from harness.lab import Lab, free_port  # noqa: E402, F401
-from harness.programs import milena  # noqa: E402, F401
-from harness.servers import FEW_PARTITIONS, PEER_KAFKA, QUICK_JVM, Servers  # noqa: E402
-from harness.usage import cpu_seconds  # noqa: E402, F401
-from harness.waiting import until  # noqa: E402, F401
+from harness.cluster import CLUSTER_ID  # noqa: F401
+from harness.java import Java
+from harness.lab import Lab, free_port  # noqa: F401
+from harness.programs import milena  # noqa: F401
+from harness.servers import FEW_PARTITIONS, PEER_KAFKA, QUICK_JVM, Servers
+from harness.usage import cpu_seconds  # noqa: F401
+from harness.waiting import until  # noqa: F401
 
 PASSWORD = "store-secret"
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}

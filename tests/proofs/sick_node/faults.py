@@ -18,14 +18,14 @@ SYNCS = "fsync,fdatasync,syncfs"
 class Disk:
     """A small ext4 of its own."""
 
-    def __init__(self, lab: Lab, name: str) -> None:
+    def __init__(self, lab: Lab, name: str, size: str = "300M") -> None:
         self.path = lab.folder / name
         self.path.mkdir()
 
         # In memory, its speed does not depend on what else the machine writes.
         image = Path("/dev/shm") / f"{lab.folder.name}-{name}"
         try:
-            run([programs.as_root("mkfs.ext4", "e2fsprogs"), "-q", "-b", "4096", "-m", "0", image, "300M"])
+            run([programs.as_root("mkfs.ext4", "e2fsprogs"), "-q", "-b", "4096", "-m", "0", image, size])
             run(["mount", "-o", "loop", image, self.path])
         finally:
             image.unlink(missing_ok=True)

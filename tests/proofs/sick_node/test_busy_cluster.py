@@ -11,6 +11,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
+import pytest
 from confluent_kafka import KafkaException, Producer
 from confluent_kafka.admin import AdminClient
 from confluent_kafka.cimpl import NewTopic
@@ -18,6 +19,8 @@ from harness.cluster import Cluster, replication
 from harness.lab import Lab, Settings
 
 from .faults import Disk, limited_processors
+
+pytestmark = pytest.mark.section("busy-cluster")
 
 SECONDS = int(os.environ.get("LOAD_SECONDS", "600"))
 CORES_PER_NODE = 1 / 18

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Scans and aggregates JSON records with `milena sql`, and with DuckDB from a file that has the same lines.
 
-    tests/with-milena tests/proofs/sql/bench.py [--records 10000000] [--runs 3]
+    tests/run-python tests/proofs/sql/bench.py BINARY [--records 10000000] [--runs 3]
 
 Each query also runs on a tenth of the records, to show whether memory grows with the topic. The topic has 4 partitions and no
 compression. Both read from the page cache, and DuckDB has its defaults and infers the columns too. Time, CPU time and peak resident
@@ -16,8 +15,10 @@ import sys
 import tempfile
 import time
 
-from proofs.sql.support import expect, install, running
+from harness.programs import python_packages
 from harness.usage import cpu_seconds
+
+from proofs.sql.support import expect, running
 
 QUERIES = {
     "group": "SELECT status, COUNT(*) AS n, SUM(cents) AS total FROM {} GROUP BY status ORDER BY status",
@@ -45,7 +46,7 @@ def main():
     parser.add_argument("--records", type=int, default=10_000_000)
     parser.add_argument("--runs", type=int, default=3)
     asked = parser.parse_args()
-    os.environ["PYTHONPATH"] = install("duckdb", "duckdb==1.*")
+    os.environ["PYTHONPATH"] = python_packages("duckdb", "duckdb==1.*")
     duckdb = [sys.executable, "-c", DUCKDB]
     print("DuckDB", subprocess.check_output([*duckdb, "SELECT version()"], text=True).strip())
     with running(asked.milena) as cluster, tempfile.TemporaryDirectory() as folder:

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Uses a server with ksqlDB's own command line and Java client.
 
-    KSQL_CLASSPATH='ksqldb/share/java/ksqldb/*' tests/with-milena tests/proofs/sql/clients.py
+    KSQL_CLASSPATH='ksqldb/share/java/ksqldb/*' tests/run-python tests/proofs/sql/clients.py BINARY
 
 They are not on Maven Central, so $KSQL_CLASSPATH names their classes, from an installation of ksqlDB or a build of its source.
 """

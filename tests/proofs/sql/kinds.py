@@ -4,7 +4,7 @@ import os
 import re
 import sys
 
-from proofs.sql.support import ROOT
+from harness.programs import ROOT
 
 # `…` stands for any text, and `|` separates words of which one stands there
 KINDS = """SELECT; PRINT; INSERT INTO … VALUES; INSERT INTO … SELECT; CREATE STREAM … WITH; CREATE TABLE … WITH; CREATE STREAM … AS SELECT;
@@ -31,4 +31,4 @@ def check_table(scripts):
             file.write(updated)
             file.truncate()
         elif table not in page:
-            sys.exit("FAILED: src/sql/sql/cases/coverage.md is outdated: run this with SQL_COVERAGE=write")
+            raise AssertionError("src/sql/sql/cases/coverage.md is outdated: run this with SQL_COVERAGE=write")

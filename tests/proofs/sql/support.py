@@ -2,18 +2,16 @@
 
 import contextlib
 import json
-import os
-import subprocess
 import sys
 import urllib.error
 import urllib.request
 
-ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
+from harness import standalone
+from harness.lab import Lab
+from harness.servers import running
+from harness.waiting import until_equal as until  # noqa: F401
 
-from harness import standalone  # noqa: E402
-from harness.lab import Lab  # noqa: E402
-from harness.servers import running  # noqa: E402
-from harness.waiting import until_equal as until  # noqa: E402, F401
+from proofs.connect.support import expect  # noqa: F401
 
 # a crashed server is replaced soon, and a new query does not wait for more servers
 QUICK_GROUPS = (
@@ -24,20 +22,6 @@ QUICK_GROUPS = (
     "group.streams.initial.rebalance.delay.ms=0",
 )
 PATIENCE_SECONDS = 120
-
-
-def install(name, *packages):
-    """Makes the packages importable, and returns their folder."""
-    folder = os.path.join(os.environ.get("CARGO_TARGET_DIR", os.path.join(ROOT, "target")), "python", name)
-    if not os.path.isdir(folder):
-        subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--no-compile", "--target", folder, *packages], check=True)
-    sys.path.insert(0, folder)
-    return folder
-
-
-def expect(what, got, expected):
-    if got != expected:
-        sys.exit(f"FAILED: {what}: {str(got)[:900]}, expected {str(expected)[:900]}")
 
 
 @contextlib.contextmanager

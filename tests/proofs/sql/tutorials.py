@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Runs public ksqlDB tutorials from their .sql files, and compares every result with the one that they publish.
 
-    tests/with-milena tests/proofs/sql/tutorials.py [--folder FOLDER] [NAME...]
+    tests/run-python tests/proofs/sql/tutorials.py BINARY [--folder FOLDER] [NAME...]
 
 FOLDER is `_includes/tutorials` of a checkout of confluentinc/kafka-tutorials; the default is $KSQL_TUTORIALS. Each NAME there has
 ksql/code/src/statements.sql and ksql/code/test/{input,output}.json. `all` runs every such tutorial.
@@ -23,14 +22,16 @@ import subprocess
 import sys
 import time
 
-from support import PATIENCE_SECONDS, Companion, broker, install
+from harness.programs import python_packages
 
-install("sql-tutorials", "confluent-kafka==2.*", "fastavro==1.*", "protobuf==6.*")
+from proofs.sql.support import PATIENCE_SECONDS, Companion, broker
 
-import fastavro  # noqa: E402
-from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition  # noqa: E402
-from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
-from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory  # noqa: E402
+python_packages("sql-tutorials", "confluent-kafka==2.*", "fastavro==1.*", "protobuf==6.*")
+
+import fastavro
+from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
+from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory
 
 CHOSEN = ["joining-stream-table", "tumbling-windows", "session-windows", "multi-joins", "flatten-nested-data"]
 KAFKA_NUMBERS = {"INTEGER": ">i", "BIGINT": ">q", "DOUBLE": ">d"}
@@ -117,7 +118,7 @@ def until_idle(server, admin, reader):
             return
         last = ends
         time.sleep(0.05 if is_behind else 0)
-    sys.exit(f"FAILED: the queries do not catch up: {server.ksql('SHOW QUERIES EXTENDED;')}")
+    raise AssertionError(f"the queries do not catch up: {server.ksql('SHOW QUERIES EXTENDED;')}")
 
 
 def compare(registry, source, reader, admin, expected):

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Compares milena-streams with Kafka Streams on Java, on one Milena broker in one run.
 
-    tests/with-milena tests/proofs/streams/bench.py [--records 5000000] [--keys 100000] [--blobs 1000000] [--only count|restore]
+    tests/run-python tests/proofs/streams/bench.py BINARY [--records 5000000] [--keys 100000] [--blobs 1000000] [--only count|restore]
 
 count    counts records by key and writes the counts: exactly once, one thread, 4 partitions. The time runs from the start of the
          tasks to the last record.
@@ -75,8 +74,7 @@ def restore(milena, programs, arguments):
     rows = {}
     for name, program in programs.items():
         (seconds, records), *usage = measure([*program, "restore", "restore", EXACTLY_ONCE])
-        if records != arguments.blobs:
-            sys.exit(f"{name} has restored {records} records")
+        assert records == arguments.blobs, f"{name} has restored {records} records"
         rows[name] = (seconds, *usage)
         if len(rows) < len(programs):
             milena("group", "delete", "restore")

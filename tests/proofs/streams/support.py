@@ -2,12 +2,11 @@
 
 import os
 import subprocess
-import sys
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
 
-from harness.lab import run  # noqa: E402
-from harness.servers import running  # noqa: E402
+from harness.lab import run
+from harness.servers import running
 
 # a crashed instance is replaced soon, and a new group does not wait for more members
 QUICK_GROUPS = (

@@ -24,7 +24,16 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from proofs.tiering.stores import BUCKET, Minio, Process, Settings, TieredLab, cpu_seconds, sign, until
+from proofs.tiering.stores import (
+    BUCKET,
+    Minio,
+    Process,
+    Settings,
+    TieredLab,
+    cpu_seconds,
+    sign,
+    until,
+)
 
 MIB = 1 << 20
 # Single rounds differ by a fifth on a virtual machine.
@@ -81,7 +90,7 @@ def consume(address: str, topic: str, partition: int, end: int) -> int:
             received = connection.recv_into(response, size, socket.MSG_WAITALL)
             (error,) = struct.unpack_from(">h", response, error_at)
             if error or received != size:
-                raise SystemExit(f"FAILED: a fetch of {topic}-{partition} at {offset} has error {error}")
+                raise AssertionError(f"a fetch of {topic}-{partition} at {offset} has error {error}")
 
             # The beginning of one more batch may follow the complete ones.
             position = records_at
@@ -89,8 +98,7 @@ def consume(address: str, topic: str, partition: int, end: int) -> int:
                 base, length, last_delta = struct.unpack_from(">qi11xi", response, position)
                 if position + 12 + length > size:
                     break
-                if base != offset:
-                    raise SystemExit(f"FAILED: {topic}-{partition} has offset {base} in the place of {offset}")
+                assert base == offset, f"{topic}-{partition} has offset {base} in the place of {offset}"
                 offset += last_delta + 1
                 position += 12 + length
             total += position - records_at
@@ -153,8 +161,7 @@ def reads(lab: TieredLab, minio: Minio, readers: int) -> Verdicts:
         stored, plain = run_together(downloads)
         cpu_before = cpu_seconds(node.pid)
         consumed, tiered = run_together(consumers)
-        if consumed != stored:
-            raise SystemExit(f"FAILED: the readers got {consumed} of {stored} bytes")
+        assert consumed == stored, f"the readers got {consumed} of {stored} bytes"
 
         cpu = (cpu_seconds(node.pid) - cpu_before) / consumed * 1e9
         print(f"plain {plain / 1e6:.0f} MB/s, tiered {tiered / 1e6:.0f} MB/s at {cpu:.2f} CPU s/GB", flush=True)
@@ -180,7 +187,7 @@ def put_file(minio: Minio, key: str, file: Path) -> None:
         connection.request("PUT", path, headers=headers)
         connection.sock.sendfile(content)
         if (status := connection.getresponse().status) != 200:
-            raise SystemExit(f"FAILED: PUT {path}: {status}")
+            raise AssertionError(f"PUT {path}: {status}")
 
 
 @contextlib.contextmanager

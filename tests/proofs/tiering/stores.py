@@ -3,16 +3,15 @@
 import contextlib
 import json
 import re
-import sys
 import urllib.request
 from pathlib import Path
 from typing import Any
-
 
 import harness.minio
 from harness.minio import SECRET_KEY, sign
 from harness.usage import cpu_seconds
 from harness.waiting import until
+
 from proofs.diagnose.nodes import Lab, Process, Settings, check
 
 __all__ = ["BUCKET", "KAFKA", "SECRET_KEY", "Minio", "Process", "Settings", "TieredLab", "check", "cpu_seconds", "sign", "until"]

@@ -1,17 +1,10 @@
 """One JVM for all tests of a file."""
 
-from collections.abc import Iterator
 
 import pytest
 from harness.lab import Lab
 
 from .pair import Pair
-
-
-@pytest.fixture(scope="module")
-def shared_lab() -> Iterator[Lab]:
-    with Lab() as lab:
-        yield lab
 
 
 @pytest.fixture(scope="module")

@@ -2,20 +2,13 @@
 
 import re
 import time
-from collections.abc import Iterator
 
-import pytest
-from proofs.aged.aged_cluster import java
 from harness.cluster import Cluster
 from harness.lab import Lab, Process, free_port
 from harness.tools import NodeOfVariables
+
+from proofs.aged.aged_cluster import java
 from proofs.mirror.source import Kafka
-
-
-@pytest.fixture
-def lab() -> Iterator[Lab]:
-    with Lab() as lab:
-        yield lab
 
 
 def start_zookeeper(lab: Lab, port: int) -> None:

@@ -13,15 +13,16 @@ franz-go answers `aborted, ok` to a commit if it has lost its group meanwhile. A
 import os
 import select
 import subprocess
+import sys
 
-from proofs.transactions.support import HERE, PARTITIONS, PATIENCE_SECONDS, Fault, clients, expect_equal, until
+from proofs.transactions.support import HERE, PARTITIONS, PATIENCE_SECONDS, clients, expect_equal, until
 
 RECORDS = 6
 INPUT_RECORDS = 6000
 LONG_TIMEOUT_MS = 600_000
 FAMILIES = {
     "java": lambda: clients.java(os.path.join(HERE, "copiers/Copier.java")),
-    "librdkafka": lambda: ["python3", os.path.join(HERE, "copiers/copier.py")],
+    "librdkafka": lambda: [sys.executable, os.path.join(HERE, "copiers/copier.py")],
     "franz-go": lambda: clients.franz_go(os.path.join(HERE, "copiers/copier.go")),
 }
 
@@ -37,14 +38,12 @@ class Copy:
         producer = cluster.producer()
         for number in range(INPUT_RECORDS):
             producer.produce(f"{family}-in", str(number))
-        if producer.flush(PATIENCE_SECONDS):
-            raise Fault("the input was not written")
+        assert not producer.flush(PATIENCE_SECONDS), "the input was not written"
 
     def start(self, timeout_ms=LONG_TIMEOUT_MS):
         command = [*FAMILIES[self.name](), self.cluster.bootstrap, self.name, str(timeout_ms)]
-        environment = {**os.environ, "PYTHONPATH": clients.librdkafka()}
         with open(self.cluster.path(f"{self.name}.log"), "ab") as log:
-            process = subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, bufsize=0)
+            process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, bufsize=0)
         self.processes.append(process)
         self.expect_ok("start")
 
@@ -53,13 +52,12 @@ class Copy:
 
     def answer(self, index=-1):
         output = self.processes[index].stdout
-        if not select.select([output], [], [], PATIENCE_SECONDS)[0]:
-            raise Fault(f"{self.name} does not answer in transaction {self.begun}")
+        assert select.select([output], [], [], PATIENCE_SECONDS)[0], f"{self.name} does not answer in transaction {self.begun}"
         return output.readline().decode().strip()
 
     def expect_ok(self, what):
         if (answer := self.answer()) != "ok":
-            raise Fault(f"{self.name}: {what} in transaction {self.begun}: {answer}")
+            raise AssertionError(f"{self.name}: {what} in transaction {self.begun}: {answer}")
 
     def begin(self):
         self.begun += 1
@@ -77,7 +75,7 @@ class Copy:
         elif answer == "ok" or self.cluster.kills and answer == "aborted, ok":
             is_done = answer == "ok"
         else:
-            raise Fault(f"{self.name}: {how} in transaction {self.begun}: {answer}")
+            raise AssertionError(f"{self.name}: {how} in transaction {self.begun}: {answer}")
         if is_done and how == "commit":
             self.committed.append(self.begun)
 
@@ -100,14 +98,9 @@ class Copy:
         until(f"the transactions of {self.name} end", lambda: self.cluster.is_stable(self.output))
         self.check_output()
         offset = self.offset()
-        if offset != RECORDS * len(self.committed):
-            raise Fault(f"{self.name}: the group's offset is {offset} after {len(self.committed)} commits")
+        assert offset == RECORDS * len(self.committed), f"{self.name}: the group's offset is {offset} after {len(self.committed)} commits"
         written = sum(map(len, self.cluster.read(self.output, "read_uncommitted")))
-        if written != RECORDS * self.begun:
-            raise Fault(f"{self.name}: the log has {written} records of {self.begun} transactions")
-
-    def summary(self):
-        return f"{self.name}: {len(self.committed)} transactions committed, {self.begun - len(self.committed)} aborted"
+        assert written == RECORDS * self.begun, f"{self.name}: the log has {written} records of {self.begun} transactions"
 
     def close(self):
         """Kills all copiers."""

@@ -1,23 +1,18 @@
 """What the tests of transactions share: the clients of ../groups, and ways to write and read."""
 
 import contextlib
-import glob
 import os
-import shutil
 import signal
-import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
-from proofs.groups import clients  # noqa: E402
-from harness import servers  # noqa: E402, F401
-from harness.waiting import PATIENCE_SECONDS, until  # noqa: E402
-from proofs.groups.journeys import Admin, Fault  # noqa: E402
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition
+from confluent_kafka.admin import NewTopic
+from harness import servers  # noqa: F401
+from harness.waiting import PATIENCE_SECONDS, until
 
-sys.path.insert(0, clients.librdkafka())
-
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition  # noqa: E402
-from confluent_kafka.admin import NewTopic  # noqa: E402
+from proofs.groups import clients  # noqa: F401
+from proofs.groups.test_journeys import Admin
 
 PARTITIONS = 3
 
@@ -26,14 +21,14 @@ def expect_equal(what, got, expected):
     """Compares two long lists, and names their first difference."""
     if got != expected:
         at = next((at for at, (a, b) in enumerate(zip(got, expected)) if a != b), min(len(got), len(expected)))
-        raise Fault(f"{what}: {len(got)} records, expected {len(expected)}; from number {at}: {got[at : at + 3]}, expected {expected[at : at + 3]}")
+        raise AssertionError(f"{what}: {len(got)} records, expected {len(expected)}; from number {at}: {got[at : at + 3]}, expected {expected[at : at + 3]}")
 
 
-class Cluster:
+class Operator:
     """Running servers, as a client and an operator see them."""
 
-    def __init__(self, nodes, folder):
-        self.nodes, self.folder, self.bootstrap, self.kills = nodes, folder, nodes.bootstrap(), 0
+    def __init__(self, nodes):
+        self.nodes, self.folder, self.bootstrap, self.kills = nodes, nodes.directory, nodes.bootstrap(), 0
         self.admin = Admin(self.bootstrap)
         self.settings = {"bootstrap.servers": self.bootstrap, "log_level": 2, "reconnect.backoff.max.ms": 1000}
 
@@ -57,14 +52,13 @@ class Cluster:
             consumer.assign([TopicPartition(topic, partition, OFFSET_BEGINNING) for partition in unfinished])
             while unfinished:
                 record = consumer.poll(PATIENCE_SECONDS)
-                if record is None:
-                    raise Fault(f"{topic} cannot be read to its end")
+                assert record is not None, f"{topic} cannot be read to its end"
                 if not record.error():
                     values[record.partition()].append(record.value().decode())
                 elif record.error().code() == KafkaError._PARTITION_EOF:
                     unfinished.discard(record.partition())
                 else:
-                    raise Fault(f"{topic}: {record.error()}")
+                    raise AssertionError(f"{topic}: {record.error()}")
         return values
 
     def ends(self, topic, isolation):
@@ -96,23 +90,13 @@ class Cluster:
     def check_running(self, nodes):
         for node in nodes:
             if (status := self.nodes.processes[node].process.poll()) is not None:
-                raise Fault(f"node {node} ended by itself with status {status}")
+                raise AssertionError(f"node {node} ended by itself with status {status}")
 
 
 @contextlib.contextmanager
-def running(name, nodes):
-    """Starts servers. The logs of servers and clients stay in target/groups/NAME. A `Fault` ends the program."""
-    folder = os.path.join(clients.TARGET, name)
-    shutil.rmtree(folder, ignore_errors=True)
-    os.makedirs(folder)
+def running(nodes):
+    """Starts servers, none of which may end by itself."""
     with nodes:
-        print(f"{nodes.name}, nodes: {len(nodes.ports)}", flush=True)
-        try:
-            cluster = Cluster(nodes, folder)
-            yield cluster
-            cluster.check_running(nodes.ports)
-        except AssertionError as fault:
-            sys.exit(f"FAILED: {fault}\n  logs: {folder}")
-        finally:
-            for log in glob.glob(os.path.join(nodes.directory, "*.log")):
-                shutil.copy(log, folder)
+        cluster = Operator(nodes)
+        yield cluster
+        cluster.check_running(nodes.ports)

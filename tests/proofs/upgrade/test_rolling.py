@@ -1,10 +1,11 @@
 """Three nodes of the last release are upgraded one by one, and no record is lost or doubled."""
 
 import filecmp
-import os
 import signal
+import subprocess
 from pathlib import Path
 
+import pytest
 from harness import programs
 from harness.cluster import Cluster
 from harness.lab import Command, Lab
@@ -12,13 +13,15 @@ from harness.waiting import PATIENCE_SECONDS, until
 
 from .load import PARTITIONS, Copier, Writer
 
+pytestmark = pytest.mark.section("rolling-upgrade")
+
 SETTINGS = {"min.insync.replicas": 2, "share.coordinator.state.topic.num.partitions": 3}
 SOURCE_CLUSTER_ID = "AQIDBAUGBwgJCgsMDQ4PEA"
 RECORDS_PER_STAGE = 60
 
 
 def previous_release() -> str:
-    return os.environ["MILENA_PREVIOUS"]
+    return subprocess.check_output([programs.ROOT / "tests/harness/with-last-release", "printenv", "MILENA_PREVIOUS"], text=True).strip()
 
 
 class OldCluster(Cluster):

@@ -4,7 +4,6 @@ import argparse
 import json
 import os
 import signal
-import sys
 from collections import Counter
 from pathlib import Path
 
@@ -131,7 +130,7 @@ def main() -> None:
     arguments = parser.parse_args()
 
     if rules := intended.missing_in_manual(arguments.database):
-        sys.exit(f"FAILED: the manual lacks these differences: {', '.join(rules)}")
+        raise AssertionError(f"the manual lacks these differences: {', '.join(rules)}")
 
     tally = Tally(arguments.database)
     try:
@@ -144,10 +143,9 @@ def main() -> None:
     finally:
         tally.report()
 
-    if tally.failed:
-        sys.exit(f"FAILED: {', '.join(tally.failed)}")
+    assert not tally.failed, f"{', '.join(tally.failed)}"
     if 2 * len(tally.cut_short) > tally.seeds:
-        sys.exit("FAILED: Debezium has finished too few seeds for a comparison")
+        raise AssertionError("Debezium has finished too few seeds for a comparison")
 
 
 if __name__ == "__main__":

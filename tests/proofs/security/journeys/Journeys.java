@@ -20,7 +20,7 @@ import org.apache.kafka.common.security.token.delegation.DelegationToken;
 import org.apache.kafka.common.serialization.*;
 import org.apache.kafka.common.utils.internals.SecurityUtils;
 
-/** The Java client of ../sasl.py, which describes the commands. It is also the administrator and the checker. */
+/** The Java client of ../test_sasl.py, which describes the commands. It is also the administrator and the checker. */
 public class Journeys {
     public static void main(String[] arguments) throws Exception {
         var input = new BufferedReader(new InputStreamReader(System.in));

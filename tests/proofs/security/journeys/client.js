@@ -1,4 +1,4 @@
-// The kafkajs client of ../sasl.py, which describes the commands.
+// The kafkajs client of ../test_sasl.py, which describes the commands.
 const fs = require('fs')
 const readline = require('readline')
 const { Kafka, logLevel } = require('kafkajs')

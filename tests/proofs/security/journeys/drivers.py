@@ -5,6 +5,7 @@ import json
 import os
 import select
 import subprocess
+import sys
 
 from proofs.groups import clients
 from proofs.security.journeys.issuer import SECRET
@@ -94,7 +95,7 @@ class Client:
             command, env = clients.java(os.path.join(HERE, "Journeys.java")), {}
             command.insert(1, f"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={token_url}")
         elif family == "librdkafka":
-            command, env = ["python3", os.path.join(HERE, "client.py")], clients.librdkafka_member()[1]
+            command, env = [sys.executable, os.path.join(HERE, "client.py")], {}
         else:
             command, env = ["node", os.path.join(HERE, "client.js")], clients.kafkajs_member()[1]
         with open(os.path.join(directory, f"{family}.log"), "ab") as log:

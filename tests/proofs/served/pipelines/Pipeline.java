@@ -1,4 +1,4 @@
-// Copies records in transactions with Apache Kafka's client. ../scenarios.py describes its arguments.
+// Copies records in transactions with Apache Kafka's client. ../test_scenarios.py describes its arguments.
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;

@@ -1,4 +1,4 @@
-// Copies records in transactions with franz-go. ../scenarios.py describes its arguments.
+// Copies records in transactions with franz-go. ../test_scenarios.py describes its arguments.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// Copies records in transactions with kafkajs. ../scenarios.py describes its arguments.
+// Copies records in transactions with kafkajs. ../test_scenarios.py describes its arguments.
 const { Kafka, logLevel } = require('kafkajs')
 
 const [bootstrap, timeout] = process.argv.slice(2)

@@ -1,4 +1,4 @@
-"""Copies records in transactions with librdkafka. ../scenarios.py describes its arguments."""
+"""Copies records in transactions with librdkafka. ../test_scenarios.py describes its arguments."""
 
 import sys
 

@@ -1,4 +1,4 @@
-//! Tests of the S3 sink on a bucket in memory. `tests/proofs/connect/objects.py` uses a real one.
+//! Tests of the S3 sink on a bucket in memory. `tests/proofs/connect/test_objects.py` uses a real one.
 
 mod aiven;
 mod crashes;

@@ -1,4 +1,4 @@
-//! The task against a stand-in for the service. `tests/proofs/connect/search.py` uses the real one.
+//! The task against a stand-in for the service. `tests/proofs/connect/test_search.py` uses the real one.
 
 mod cluster;
 mod originals;

@@ -1,4 +1,4 @@
-//! The rules at their boundaries. `tests/proofs/diagnose/faults.py` makes the faults in real clusters.
+//! The rules at their boundaries. `tests/proofs/diagnose/test_faults.py` makes the faults in real clusters.
 
 use std::collections::BTreeMap;
 

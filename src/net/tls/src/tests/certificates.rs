@@ -350,7 +350,7 @@ fn pinned_and_unchecked_connectors_need_no_trust_store() {
     });
 }
 
-/// `tests/proofs/security/tls.py` compares these with Apache Kafka.
+/// `tests/proofs/security/test_tls.py` compares these with Apache Kafka.
 #[test]
 fn distinguished_names_are_written_as_in_java() {
     in_world(async |world| {

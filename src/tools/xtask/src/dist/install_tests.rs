@@ -1,5 +1,5 @@
 //! pip and npm install the packages, and the installed code finds its programs. Scripts take the
-//! place of the real ones, which take long to compress; `tests/proofs/dist/testkit.py` uses those.
+//! place of the real ones, which take long to compress; `tests/proofs/dist/test_testkit.py` uses those.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,5 +1,5 @@
 //! The types against what Debezium 3.7.1 made of the same values
-//! (`tests/proofs/connect/debezium.py record`), and any text.
+//! (`tests/run-python -m proofs.connect.test_debezium`), and any text.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

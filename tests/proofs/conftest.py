@@ -1,0 +1,50 @@
+"""Selects proofs by section. A test without the marker `section` is in the section with the name of its folder."""
+
+import pytest
+
+# These need a network of their own. The section `kubernetes` runs them there.
+collect_ignore = ["kubernetes"]
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--section", action="append", default=[], help="run only these sections")
+    parser.addoption("--part", metavar="K/N", help="run every Nth proof of correctness, beginning with number K, from 0")
+    parser.addoption("--from", type=int, metavar="SEED", help="the first seed of the campaigns")
+    parser.addoption("--list", action="store_true", help="list the sections")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "section(name, *groups): the names by which `cargo xtask qualify` runs it")
+    config.addinivalue_line("markers", "measure: prints figures, and needs a quiet machine")
+    config.addinivalue_line("markers", "manual: needs files that cannot be part of this project")
+
+
+def sections_of(item: pytest.Item) -> tuple[str, ...]:
+    marker = item.get_closest_marker("section")
+    return marker.args if marker else (item.path.parent.name,)
+
+
+def pytest_collection_modifyitems(session: pytest.Session, config: pytest.Config, items: list[pytest.Item]) -> None:
+    # pytest is about to report a file that it cannot import.
+    if session.testsfailed:
+        return
+
+    known = {name for item in items for name in sections_of(item)}
+    if config.getoption("--list", False):
+        print("", *sorted(known), sep="\n")
+        pytest.exit("`cargo xtask` lists the options", 0)
+
+    if wanted := set(config.getoption("--section", [])):
+        if not wanted <= known:
+            raise pytest.UsageError(f"unknown sections {sorted(wanted - known)}; --list names all")
+        items[:] = [item for item in items if wanted.intersection(sections_of(item))]
+
+    if choice := config.getoption("--part", ""):
+        part, parts = map(int, choice.split("/"))
+        if not 0 <= part < parts:
+            raise pytest.UsageError(f"there is no part {choice}")
+
+        # The tests of a section may share servers, so they stay together.
+        proofs = [item for item in items if not item.get_closest_marker("measure") and not item.get_closest_marker("manual")]
+        chosen = sorted({sections_of(item)[0] for item in proofs})[part::parts]
+        items[:] = [item for item in proofs if sections_of(item)[0] in chosen]
