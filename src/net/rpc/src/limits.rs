@@ -1,6 +1,11 @@
 //! The limits of a server's connections, and the node's memory budget for requests. This module
 //! does not read the configuration.
 
+#![allow(
+    clippy::disallowed_types,
+    reason = "the lock only finds the semaphore of a user"
+)]
+
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
