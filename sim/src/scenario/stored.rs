@@ -7,7 +7,7 @@ use milena_types::{Offset, TopicPartition};
 use milena_world::DiskControl;
 
 use crate::cluster::Cluster;
-use crate::cluster::journal::{entries_of_segment, with_entries};
+use crate::cluster::journal::{entries_of_segment, with_entries, with_tail};
 
 /// A batch of a log, and whether it is durable.
 pub(super) struct StoredBatch {
@@ -40,7 +40,7 @@ pub(super) fn batches(node: &Cluster, tp: &TopicPartition) -> Vec<StoredBatch> {
 
         let synced = disk.durable(&path).unwrap_or_default();
         let durable = with_entries(&synced, &entries_of_segment(&disk, &path));
-        let bytes = Bytes::from(disk.contents(&path).unwrap_or_default());
+        let bytes = Bytes::from(with_tail(&disk, &path).unwrap_or_default());
         let mut position = 0;
         while let Ok(header) = BatchHeader::parse(&bytes[position..]) {
             let end = position + header.total_len();

@@ -49,6 +49,25 @@ pub fn entries_of_segment(disk: &DiskControl, path: &str) -> Vec<Entry> {
         .collect()
 }
 
+/// The segment at `path` with the committed part of its tail, which only the journal has on the disk.
+pub fn with_tail(disk: &DiskControl, path: &str) -> Option<Vec<u8>> {
+    let file = disk.contents(path)?;
+    let reserved = disk.reserved(path)? as usize;
+    if reserved == 0 {
+        return Some(file);
+    }
+
+    // A tail lies behind what is written, in reserved space. No other entry may hide a difference.
+    let written = file
+        .iter()
+        .rposition(|byte| *byte != 0)
+        .map_or(0, |last| last + 1);
+    let mut segment = with_entries(&file, &entries_of_segment(disk, path)).into_owned();
+    segment[..written].copy_from_slice(&file[..written]);
+    segment.truncate(reserved.max(file.len()));
+    Some(segment)
+}
+
 /// The bytes of a `segment` after `entries` were written to their places.
 pub fn with_entries<'a>(segment: &'a [u8], entries: &[Entry]) -> Cow<'a, [u8]> {
     let mut segment = Cow::Borrowed(segment);

@@ -7,7 +7,9 @@ use milena_log::journal::JOURNAL;
 use milena_world::DiskControl;
 
 use super::Cluster;
-use super::journal::{durable_entries, durable_markers, durable_run, marker_name, segment_path};
+use super::journal::{
+    durable_entries, durable_markers, durable_run, marker_name, segment_path, with_tail,
+};
 use crate::observation::Observation;
 
 /// How often journals are compared with segments. An entry stays for up to two seconds.
@@ -35,8 +37,8 @@ impl Cluster {
         self.member(|member| member.inherited_runs = runs);
     }
 
-    /// Whether the page cache of `disk` must have all that is in its journal: the running process
-    /// has written it, and no fault has changed or dropped a write.
+    /// Whether the page cache and the tails of `disk` must have all that is in its journal: the running
+    /// process has written it, and no fault has changed or dropped a write.
     fn segments_are_complete(&self, disk: &DiskControl) -> bool {
         let Some(run) = durable_run(disk) else {
             return false;
@@ -60,7 +62,7 @@ impl Cluster {
 
             // retention may have deleted the segment
             let path = segment_path(&entry);
-            let read = || disk.contents(&path);
+            let read = || with_tail(disk, &path);
             let Some(segment) = segments.entry(path.clone()).or_insert_with(read) else {
                 continue;
             };

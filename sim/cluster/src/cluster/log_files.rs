@@ -12,6 +12,7 @@ use milena_types::{LeaderEpoch, Offset};
 use milena_world::{DiskControl, digest};
 
 use super::Cluster;
+use super::journal::with_tail;
 use super::recovery_points::durable_offsets;
 use crate::observation::{EpochsKnown, LogBatch, Observation, Payload};
 use crate::plan::PlanPartition;
@@ -74,7 +75,7 @@ fn segment_base(path: &str) -> Option<Offset> {
 pub fn digests(disk: &DiskControl, tp: PlanPartition) -> Vec<(Offset, u64)> {
     let mut found = Vec::new();
     for path in log_files(&disk.files(), tp) {
-        let mut bytes = Bytes::from(disk.contents(path).unwrap_or_default());
+        let mut bytes = Bytes::from(with_tail(disk, path).unwrap_or_default());
         while let Ok(Some(batch)) = Batch::split_first(&mut bytes) {
             found.push((batch.header.base_offset, digest(&batch.bytes)));
         }
@@ -139,7 +140,7 @@ fn batches(
     let mut codecs = Codecs::default();
     let padded = file_with_padding(files, tp);
     for path in log_files(files, tp) {
-        let mut bytes = Bytes::from(disk.contents(path).unwrap_or_default());
+        let mut bytes = Bytes::from(with_tail(disk, path).unwrap_or_default());
         while !bytes.is_empty() {
             if (preallocates || padded == Some(path)) && bytes.iter().all(|byte| *byte == 0) {
                 break;

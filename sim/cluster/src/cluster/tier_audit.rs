@@ -198,7 +198,7 @@ impl Known {
                 continue;
             };
 
-            let content = Bytes::from(disk.contents(&path).unwrap_or_default());
+            let content = Bytes::from(super::journal::with_tail(&disk, &path).unwrap_or_default());
             let bytes = content.len() as u64;
             self.note_sizes(&batches_in(content));
             segments.push(LocalSegment { base, bytes });

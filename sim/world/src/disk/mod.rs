@@ -352,6 +352,11 @@ impl DiskControl {
         })
     }
 
+    /// The length up to which space is reserved for the file at `path`.
+    pub fn reserved(&self, path: &str) -> Option<u64> {
+        self.look(|volume| Some(volume.file(volume.resolve(path).ok()?)?.reserved))
+    }
+
     /// The durable bytes of the file at `path`.
     pub fn durable(&self, path: &str) -> Option<Vec<u8>> {
         self.look(|volume| {

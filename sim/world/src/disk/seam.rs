@@ -12,7 +12,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
-use milena_runtime::{BoxFuture, Disk, DiskWork, Entry, File, MeteredCall, Open, Space, Storage};
+use milena_runtime::{
+    BoxFuture, Disk, DiskWork, Entry, File, MeteredCall, Open, Space, Storage, UNCACHED_BLOCK,
+};
 use milena_types::Instant;
 
 use crate::cost::count_read;
@@ -931,6 +933,40 @@ impl File for SimFile {
         };
         Box::pin(self.access.operate(operation, move |volume, call| {
             plain(self.write(volume, call, offset, pieces))
+        }))
+    }
+
+    /// The device gets the bytes at once. They stay in its cache, so a power loss still tears them.
+    fn write_uncached_at<'a>(
+        &'a self,
+        offset: u64,
+        pieces: &'a [Bytes],
+    ) -> BoxFuture<'a, io::Result<()>> {
+        let len: u64 = pieces.iter().map(|piece| piece.len() as u64).sum();
+        assert!(
+            offset.is_multiple_of(UNCACHED_BLOCK) && len.is_multiple_of(UNCACHED_BLOCK),
+            "a write past the cache has whole blocks"
+        );
+
+        Box::pin(async move {
+            self.write_at(offset, &[pieces.concat().into()]).await?;
+            self.start_write_back(offset..offset + len);
+            Ok(())
+        })
+    }
+
+    fn reserve<'a>(&'a self, range: Range<u64>) -> BoxFuture<'a, io::Result<()>> {
+        let operation = Operation::new(DiskOp::SetLen, &self.path, [range.end, 1]);
+        Box::pin(self.access.operate(operation, move |volume, call| {
+            if call.effects.eio {
+                volume.stats.eio_writes += 1;
+                return plain(Err(errno(EIO)));
+            }
+            if call.effects.enospc {
+                volume.stats.enospc += 1;
+                return plain(Err(errno(ENOSPC)));
+            }
+            plain(volume.reserve(self.ino, range.end))
         }))
     }
 

@@ -49,6 +49,15 @@ pub(crate) struct FileData {
     pub(crate) dirty_pages: BTreeSet<u64>,
     /// Open handles of living processes.
     pub(crate) opens: u32,
+    /// The length up to which space is set aside for it.
+    pub(crate) reserved: u64,
+}
+
+impl FileData {
+    /// The space that it takes.
+    fn allocated(&self) -> u64 {
+        self.reserved.max(self.cache.len() as u64)
+    }
 }
 
 pub(crate) struct Dirty {
@@ -422,7 +431,7 @@ impl Volume {
             .ok_or_else(|| errno(EFBIG))?;
 
         let seq = self.seq();
-        let len = self.file(ino).map_or(0, |file| file.cache.len() as u64);
+        let len = self.file(ino).map_or(0, FileData::allocated);
         let grows = end.saturating_sub(len);
         if self.free().is_some_and(|free| grows > free) {
             return Err(errno(ENOSPC));
@@ -449,6 +458,17 @@ impl Volume {
         Ok(())
     }
 
+    pub(crate) fn reserve(&mut self, ino: Ino, end: u64) -> io::Result<()> {
+        let free = self.free();
+        let file = self.file_mut(ino).ok_or_else(|| errno(EIO))?;
+        if free.is_some_and(|free| end.saturating_sub(file.allocated()) > free) {
+            return Err(errno(ENOSPC));
+        }
+
+        file.reserved = file.reserved.max(end);
+        Ok(())
+    }
+
     pub(crate) fn set_len(&mut self, ino: Ino, len: u64) -> io::Result<()> {
         if len > FILE_MAX {
             return Err(errno(EFBIG));
@@ -457,6 +477,7 @@ impl Volume {
         let seq = self.seq();
         let file = self.file_mut(ino).ok_or_else(|| errno(EIO))?;
         file.cache.resize(len as usize, 0);
+        file.reserved = 0;
         file.dirty_pages.retain(|page| page * PAGE < len);
         file.dirty.push(Dirty {
             seq,
@@ -468,7 +489,7 @@ impl Volume {
     /// Bytes in use, including removed files that are still open.
     pub(crate) fn used(&self) -> u64 {
         let files = self.inodes.values().map(|inode| match inode {
-            Inode::File(file) => file.cache.len() as u64,
+            Inode::File(file) => file.allocated(),
             Inode::Dir(_) => 0,
         });
         files.sum()

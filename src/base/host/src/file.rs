@@ -7,8 +7,8 @@ use std::fs;
 use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::os::fd::{AsFd, BorrowedFd};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, UNIX_EPOCH};
 
 use bytes::{Buf, Bytes};
@@ -21,8 +21,7 @@ use rustix::io::{Errno, pread, pwritev, retry_on_intr};
 use crate::call_queue::CallQueue;
 use crate::clock::SystemClock;
 use crate::jobs::{DISK_JOBS_MAX, DiskJobs, REPEATED_SYNCS_MAX, SYNC_JOBS_MAX};
-use crate::own_thread;
-use crate::system;
+use crate::{own_thread, system, uncached};
 
 /// The maximum size of a read as a blocking job, which needs an extra buffer.
 const COLD_READ_MAX: usize = 1 << 20;
@@ -33,6 +32,8 @@ const PIECES_A_WRITE_MAX: usize = 1024;
 const PROBE_STEP: usize = 64 << 10;
 /// The size of the reads that load a range into the page cache.
 const WARM_STEP: usize = 64 << 10;
+/// The most writes past the page cache at once. Each takes a buffer and a descriptor.
+const UNCACHED_WRITES_MAX: usize = 7;
 
 /// The shared state of all files of one disk.
 pub(crate) struct DiskTraits {
@@ -46,6 +47,8 @@ pub(crate) struct DiskTraits {
     repeated_syncs: DiskJobs,
     /// Writes to the page cache.
     writes: CallQueue,
+    /// Writes past the page cache, which wait for the device.
+    uncached_writes: CallQueue,
     /// Requests to begin a write-back, which wait while the device is busy.
     write_backs: CallQueue,
     /// Closing a file can free its blocks, which waits for the file system.
@@ -67,6 +70,7 @@ impl DiskTraits {
             syncs: DiskJobs::new(SYNC_JOBS_MAX),
             repeated_syncs: DiskJobs::new(REPEATED_SYNCS_MAX),
             writes: CallQueue::new(cores.min(DISK_JOBS_MAX)),
+            uncached_writes: CallQueue::new(UNCACHED_WRITES_MAX),
             write_backs: CallQueue::new(1),
             closes: CallQueue::new(1),
             reads_may_wait: AtomicBool::new(false),
@@ -85,6 +89,10 @@ struct Opened {
     disk: Arc<DiskTraits>,
     /// Whether [`HostFile::sync_alone`] has run as a job before.
     was_synced_alone: AtomicBool,
+    /// Whether [`File::bypass_cache`] was called.
+    bypasses_cache: AtomicBool,
+    /// The descriptor for all writes from then on, if the system gives one.
+    uncached: OnceLock<Option<fs::File>>,
 }
 
 /// The result of a non-blocking read.
@@ -101,6 +109,8 @@ impl HostFile {
             path,
             disk,
             was_synced_alone: AtomicBool::new(false),
+            bypasses_cache: AtomicBool::new(false),
+            uncached: OnceLock::new(),
         }))
     }
 
@@ -171,8 +181,8 @@ impl HostFile {
 
 impl Drop for Opened {
     fn drop(&mut self) {
-        let file = self.file.take();
-        self.disk.closes.start(move || drop(file));
+        let descriptors = (self.file.take(), self.uncached.take());
+        self.disk.closes.start(move || drop(descriptors));
     }
 }
 
@@ -233,53 +243,47 @@ impl Opened {
     }
 
     /// Writes all pieces. Blocks.
-    fn write_all(&self, mut offset: u64, pieces: &[Bytes]) -> io::Result<()> {
+    fn write_all(&self, offset: u64, pieces: &[Bytes]) -> io::Result<()> {
         let bytes = pieces.iter().map(Bytes::len).sum();
         let _call = self.disk.work.writes.begin(bytes);
-        let mut left: &[Bytes] = pieces;
+        if !self.bypasses_cache.load(Ordering::Relaxed) {
+            return self.write_cached(offset, pieces);
+        }
 
-        // the number of bytes of `left[0]` that are already written
-        let mut skip = 0;
-        loop {
-            while left.first().is_some_and(|piece| piece.len() == skip) {
-                left = &left[1..];
-                skip = 0;
-            }
+        let open = || system::current().open_uncached(self.file());
+        self.write_uncached(self.uncached.get_or_init(open).as_ref(), offset, pieces)
+    }
 
-            let Some(first) = left.first() else {
-                return Ok(());
-            };
+    /// Goes through the cache if there is no `descriptor`, or the device needs larger blocks.
+    fn write_uncached(
+        &self,
+        descriptor: Option<&fs::File>,
+        offset: u64,
+        pieces: &[Bytes],
+    ) -> io::Result<()> {
+        match descriptor.map(|file| uncached::write(file, offset, pieces)) {
+            Some(Ok(())) => Ok(()),
+            Some(Err(error)) if error.kind() != io::ErrorKind::InvalidInput => Err(error),
+            _ => self.write_cached(offset, pieces),
+        }
+    }
 
-            let mut slices = Vec::with_capacity(left.len().min(PIECES_A_WRITE_MAX));
-            slices.push(IoSlice::new(&first[skip..]));
-            for piece in left.iter().take(PIECES_A_WRITE_MAX).skip(1) {
-                slices.push(IoSlice::new(piece));
-            }
+    fn write_cached(&self, mut offset: u64, pieces: &[Bytes]) -> io::Result<()> {
+        let filled = pieces.iter().filter(|piece| !piece.is_empty());
+        let mut slices = Vec::from_iter(filled.map(|piece| IoSlice::new(piece)));
 
-            let mut written = retry_on_intr(|| pwritev(self.file(), &slices, offset))?;
+        let mut left = &mut slices[..];
+        while !left.is_empty() {
+            let count = left.len().min(PIECES_A_WRITE_MAX);
+            let written = retry_on_intr(|| pwritev(self.file(), &left[..count], offset))?;
             if written == 0 {
                 return Err(io::ErrorKind::WriteZero.into());
             }
 
-            // The system may have taken only a part, which can end in the middle of a piece.
             offset += written as u64;
-            while written > 0 {
-                let rest = left[0].len() - skip;
-                let step = rest.min(written);
-                written -= step;
-                skip += step;
-
-                if skip == left[0].len() {
-                    left = &left[1..];
-                    skip = 0;
-                }
-
-                always!(
-                    written == 0 || !left.is_empty(),
-                    "a write does not exceed the given data"
-                );
-            }
+            IoSlice::advance_slices(&mut left, written);
         }
+        Ok(())
     }
 }
 
@@ -332,7 +336,10 @@ impl File for HostFile {
             addressable(offset, pieces.iter().map(Bytes::len).sum())?;
 
             let opened = &self.0;
-            let written = if own_thread::may_block() {
+
+            // A committer writes its journal itself. It writes many segments at once, on all cores.
+            let bypasses_cache = opened.bypasses_cache.load(Ordering::Relaxed);
+            let written = if bypasses_cache && own_thread::may_block() {
                 opened.write_all(offset, pieces)
             } else {
                 let file = opened.clone();
@@ -342,6 +349,45 @@ impl File for HostFile {
             };
             written.map_err(|error| opened.failed("write", error))
         })
+    }
+
+    fn write_uncached_at<'a>(
+        &'a self,
+        offset: u64,
+        pieces: &'a [Bytes],
+    ) -> BoxFuture<'a, io::Result<()>> {
+        Box::pin(async move {
+            let bytes = pieces.iter().map(Bytes::len).sum();
+            addressable(offset, bytes)?;
+
+            let opened = self.0.clone();
+            let pieces = pieces.to_vec();
+            let write = move || {
+                let _call = opened.disk.work.writes.begin(bytes);
+
+                // It is not kept, because a node counts one descriptor for each open file.
+                let descriptor = system::current().open_uncached(opened.file());
+                opened.write_uncached(descriptor.as_ref(), offset, &pieces)
+            };
+            let written = self.0.disk.uncached_writes.run(write).await;
+            written.map_err(|error| self.0.failed("write", error))
+        })
+    }
+
+    fn reserve<'a>(&'a self, range: Range<u64>) -> BoxFuture<'a, io::Result<()>> {
+        Box::pin(async move {
+            let opened = self.0.clone();
+            let reserve = move || {
+                let _call = opened.disk.work.writes.begin(0);
+                system::current().reserve(opened.file(), range)
+            };
+            let reserved = self.0.disk.writes.run(reserve).await;
+            reserved.map_err(|error| self.0.failed("reserve space for", error))
+        })
+    }
+
+    fn bypass_cache(&self) {
+        self.0.bypasses_cache.store(true, Ordering::Relaxed);
     }
 
     fn set_len<'a>(&'a self, len: u64) -> BoxFuture<'a, io::Result<()>> {

@@ -32,6 +32,7 @@ mod stream;
 mod sync_choice;
 mod sync_group;
 mod system;
+mod uncached;
 mod usage;
 
 pub use application::current;

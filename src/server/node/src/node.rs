@@ -547,7 +547,19 @@ pub(crate) async fn load_one(
 
     let id = directory.properties.directory_id;
     let disk = directory.disk.clone();
-    LogDirectory::open(runtime, id, directory.role, disk, points, config.journal).await
+
+    // The memory for requests follows the limit of a container, so a part of it does too.
+    let tail_bytes = (config.queued_max_request_bytes / 4 / config.log_dirs.len().max(1)) as u64;
+    LogDirectory::open(
+        runtime,
+        id,
+        directory.role,
+        disk,
+        points,
+        config.journal,
+        tail_bytes,
+    )
+    .await
 }
 
 /// Starts the broker in a separate task. If the metadata log fails in the meantime, only the wait

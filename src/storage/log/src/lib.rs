@@ -16,7 +16,7 @@
 //! 3. [`Log::open_with`] keeps a prefix of the appended records that contains everything that was
 //!    synced.
 //! 4. A log that uses a [`journal`] may have small appends synced there instead. They are written to
-//!    their segments again before the log is opened, so all that follows holds for them too.
+//!    their segments before the log is opened, so all that follows holds for them too.
 //!
 //! # Recovery
 //!
@@ -118,5 +118,6 @@ pub use write::append::{Appended, OFFSET_MAX};
 pub use write::log_start::below_start;
 pub use write::retain::Retained;
 pub use write::roll;
+pub use write::tail::CALM_AFTER;
 pub use write::tiered::{LocalRetention, stored_snapshot};
 pub use write::truncate::Removal;

@@ -8,8 +8,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use milena_probe::{always, audit, reachable};
+use milena_runtime::sync::oneshot;
 use milena_runtime::{Disk, File, io};
-use milena_types::{LeaderEpoch, LogEndOffset, Offset, Timestamp, TopicId};
+use milena_types::{Instant, LeaderEpoch, LogEndOffset, Offset, Timestamp, TopicId};
 
 use crate::damage::Damaged;
 use crate::directory::submission::{Submission, Writer};
@@ -75,16 +76,27 @@ pub(crate) struct Journaling {
     pub journal: Journal,
     /// The number of its marker, if it has one.
     pub marker: Option<u64>,
+    /// Gets the number of a marker that is being made, once that is durable.
+    pub coming_marker: Option<oneshot::Receiver<u64>>,
     /// The number of tickets that could have used the journal, but had no marker.
     pub small_commits: u32,
     /// All that was appended since the last ticket; `None` if that was not kept.
-    pub tail: Option<Tail>,
-    /// The end of the zeroes that were last written behind the batches of the active segment.
-    pub padded_to: u64,
+    pub kept: Option<Kept>,
+    /// As [`Log::allow_tail`].
+    pub allows_tail: bool,
+    /// False once the file system has said that it cannot reserve space.
+    pub can_reserve: bool,
+    /// While there is no tail: what was appended since the last pause, and when.
+    pub recent_bytes: u64,
+    pub last_append: Instant,
+    /// What the last tail knew of readers.
+    pub last_read: Option<Instant>,
+    /// Whether the active segment may end with zeroes after a power loss.
+    pub may_have_padding: bool,
 }
 
-/// The newest bytes of a log.
-pub(crate) struct Tail {
+/// The bytes for the next entry of a log.
+pub(crate) struct Kept {
     /// Their position in the segment.
     pub position: u32,
     pub pieces: Vec<Bytes>,
@@ -298,12 +310,12 @@ impl Log {
             return None;
         }
 
-        let tail = self
+        let kept = self
             .journaling
             .as_mut()
-            .and_then(|journaling| journaling.tail.take());
-        let kept_bytes = tail.as_ref().map_or(0, |tail| tail.bytes);
-        let entry = tail.and_then(|tail| self.entry_for(tail));
+            .and_then(|journaling| journaling.kept.take());
+        let kept_bytes = kept.as_ref().map_or(0, |kept| kept.bytes);
+        let entry = kept.and_then(|kept| self.entry_for(kept));
 
         // One by one, so that the map keeps its memory for the next append.
         let mut files = Vec::with_capacity(self.unsynced.len());
@@ -325,7 +337,7 @@ impl Log {
 
     /// The entry for the next ticket, if the journal can stand in for its sync: only bytes of the
     /// active segment are unsynced, and no other file or name.
-    fn entry_for(&mut self, tail: Tail) -> Option<PendingEntry> {
+    fn entry_for(&mut self, kept: Kept) -> Option<PendingEntry> {
         let journaling = self.journaling.as_mut()?;
         let has_more = self.unsynced.len() > 1
             || !self.unsynced_others.is_empty()
@@ -340,7 +352,7 @@ impl Log {
         };
 
         always!(
-            u64::from(tail.position) + tail.bytes == u64::from(self.active.size),
+            u64::from(kept.position) + kept.bytes == u64::from(self.active.size),
             "an entry ends with its segment"
         );
         let place = Place {
@@ -348,12 +360,12 @@ impl Log {
             topic_id: self.topic_id,
             leader_epoch: self.epochs.latest().unwrap_or(LeaderEpoch(-1)),
             segment: self.active.base,
-            position: tail.position,
+            position: kept.position,
             end: self.active.end,
         };
         Some(PendingEntry {
             place,
-            pieces: tail.pieces,
+            pieces: kept.pieces,
         })
     }
 
@@ -410,6 +422,16 @@ impl Log {
     pub(crate) fn fence_io(&mut self, what: &'static str, error: &io::Error) -> AppendError {
         self.fence(format!("{what}: {error}"));
         self.storage_error()
+    }
+
+    /// Like [`Log::fence_io`], for other operations than appends.
+    pub(crate) fn fence_after(&mut self, what: &'static str, error: io::Error) -> LogError {
+        self.fence(format!("{what}: {error}"));
+        LogError::Io {
+            dir: self.dir.clone(),
+            what,
+            error,
+        }
     }
 
     pub(crate) fn storage_error(&self) -> AppendError {

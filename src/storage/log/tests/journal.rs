@@ -1,9 +1,9 @@
 //! Tests of the journal: one story for each of its rules. `model` mixes them at random.
 
 mod model;
-mod padding;
 mod process;
 mod routes;
+mod tail;
 mod threads;
 
 use std::time::Duration;
@@ -25,6 +25,7 @@ const ROOMY: JournalConfig = JournalConfig {
     is_enabled: true,
     bytes: 8 << 20,
     commit_bytes_max: 1 << 20,
+    tail_bytes_max: 1 << 20,
 };
 /// The value of the records that make a log busy.
 const FILLER: &str = "filler";
@@ -66,10 +67,10 @@ impl Story {
     fn make_busy(&self, log: &mut Log) {
         for _ in 0..10 {
             self.commit(log, FILLER);
+            self.wait(Duration::from_millis(100));
             if self.marker(log.dir()).is_some() {
                 return;
             }
-            self.wait(Duration::from_millis(100));
         }
         panic!("{log:?} got no marker");
     }

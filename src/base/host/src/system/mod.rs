@@ -49,6 +49,21 @@ pub(crate) trait System: Sync {
     /// Lets the disk write `range` now. The next sync reports a failure.
     fn start_write_back(&self, file: &File, range: Range<u64>);
 
+    /// Allocates the blocks of `range` without changing the length. Blocks.
+    fn reserve(&self, _file: &File, _range: Range<u64>) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// Another descriptor of `file`, whose writes bypass the page cache. Blocks.
+    fn open_uncached(&self, _file: &File) -> Option<File> {
+        None
+    }
+
+    /// Aligned memory for such writes. It is never freed.
+    fn huge_page(&self) -> io::Result<&'static mut [u8]> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
     /// Whether it is certain that no other descriptor, in any process, can read `file`.
     fn is_open_only_here(&self, file: &File) -> bool;
 

@@ -59,6 +59,7 @@ impl LogDirectory {
         disk: Arc<dyn Disk>,
         points: RecoveryPoints,
         journal: JournalSettings,
+        tail_bytes_max: u64,
     ) -> Result<LogDirectory, LogError> {
         let otherwise = "partitions start with their log's beginning as high watermark";
         let high_watermarks =
@@ -68,6 +69,7 @@ impl LogDirectory {
             is_enabled: journal.is_enabled && role.partitions,
             bytes: journal.bytes,
             commit_bytes_max: journal.commit_bytes_max,
+            tail_bytes_max: tail_bytes_max.min(journal.bytes),
         };
         let journal = Journal::recover(runtime, &disk, &points, config).await?;
 

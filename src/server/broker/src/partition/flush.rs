@@ -60,6 +60,11 @@ impl FlushState {
         }
     }
 
+    /// Whether acknowledgements wait for syncs.
+    pub fn syncs_each_append(&self) -> bool {
+        self.limits.messages == 1
+    }
+
     /// Replaces the limits.
     pub fn change(&mut self, limits: FlushLimits, log_end: LogEndOffset) {
         let has_unsynced = self.limits.messages > 1 && log_end.offset() > self.submitted;
@@ -149,17 +154,16 @@ impl Partition {
         let log_end = log.log_end_offset();
         let rolled = log.has_unsynced_roll();
         let now = self.runtime.clock.now();
-        let (begins, is_due, timer_at, high_watermark) = self
+        let (begins, is_due, timer_at, has_new_tail) = self
             .state
             .with(|state| {
                 let begins = state.flush.begin(log_end, rolled, now);
                 let is_due = begins || state.flush.is_due_later;
                 let timer_at = state.flush.plan_timer();
-                let high_watermark = state.replica.high_watermark().offset();
-                (begins, is_due, timer_at, high_watermark)
+                log.replicated_up_to(state.replica.high_watermark().offset());
+                (begins, is_due, timer_at, Partition::review_tail(state, log))
             })
             .await;
-        log.replicated_up_to(high_watermark);
 
         if !is_due {
             log.bypass_journal();
@@ -177,7 +181,9 @@ impl Partition {
         if let Some(at) = timer_at {
             self.sync_at(at);
         }
-        self.watch_padding(log);
+        if has_new_tail {
+            self.watch_tail(log_end);
+        }
     }
 
     /// Sets a timer that submits unsynced records. It does not keep a removed partition in memory.

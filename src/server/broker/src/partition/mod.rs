@@ -14,12 +14,12 @@ mod first_sequence;
 pub(crate) mod flush;
 pub(crate) mod follower_cache;
 pub(crate) mod metadata_changes;
-mod padding;
 pub(crate) mod producer_memory;
 pub(crate) mod read;
 pub(crate) mod refused;
 pub(crate) mod report_queue;
 pub(crate) mod settings;
+mod tail;
 pub(crate) mod tiering;
 pub(crate) mod traffic;
 pub(crate) mod transactions;
@@ -119,8 +119,10 @@ pub(crate) struct State {
     view: Arc<LogView>,
     held_producers: HeldProducers,
     pub(crate) flush: FlushState,
-    /// Whether a task will look at the padding of the log.
-    is_padding_watched: bool,
+    /// Whether a task will look at the tail of the log.
+    is_tail_watched: bool,
+    /// The settings that this task will apply.
+    settings_after_tail: Option<Box<PartitionSettings>>,
     /// The fetcher that fetches for this follower.
     pub(crate) fetcher: FetcherLink,
     pub(crate) follower_cache: FollowerCache,
@@ -260,7 +262,8 @@ impl Partition {
                 &services.producer_memory,
                 log.producers().entries().len(),
             ),
-            is_padding_watched: false,
+            is_tail_watched: false,
+            settings_after_tail: None,
             fetcher: FetcherLink::new(id),
             follower_cache: FollowerCache::default(),
             throttled: settings.throttled,
@@ -370,9 +373,19 @@ impl Partition {
 
     /// Records that must be synced under the new settings are submitted immediately, as there may
     /// be no further append: a follower may wait for that sync before it fetches more.
-    async fn apply_settings(self: &Arc<Partition>, log: &mut Log, settings: PartitionSettings) {
+    async fn apply_settings(self: &Arc<Partition>, log: &mut Log, mut settings: PartitionSettings) {
+        // Records that are acknowledged without a sync must survive a kill, which those in a tail do
+        // not. So the syncs go on until the tail has ended.
+        let mut settings_after_tail = None;
+        if log.has_tail() && !settings.replica.durable_acks {
+            settings_after_tail = Some(Box::new(settings));
+            settings.replica.durable_acks = true;
+            settings.flush.messages = 1;
+        }
+
         self.state
             .with(|state| {
+                state.settings_after_tail = settings_after_tail;
                 state
                     .flush
                     .change(settings.flush, state.view.log_end_offset);

@@ -237,9 +237,10 @@ mod tests {
             };
             let points = RecoveryPoints::load(&runtime, &mounted).await.unwrap();
             let journal = ServerConfig::default().journal;
-            let directory = LogDirectory::open(&runtime, DIRECTORY, role, mounted, points, journal)
-                .await
-                .unwrap();
+            let directory =
+                LogDirectory::open(&runtime, DIRECTORY, role, mounted, points, journal, 0)
+                    .await
+                    .unwrap();
             let directories = LogDirectories::new(&runtime, vec![directory], Vec::new());
 
             let mut listings = list(&directories).await;

@@ -505,6 +505,12 @@ impl ReplicaMover {
             return Ok(Switch::Behind);
         }
 
+        // Otherwise the journal could write to the original after it is deleted.
+        if let Err(error) = log.leave_journal().await {
+            from.fail(&error.to_string());
+            return Ok(Switch::Done);
+        }
+
         let start = log.log_start_offset();
         let end = log.log_end_offset();
         let mut new = copy.log.take().expect("it is open");

@@ -6,22 +6,23 @@ use std::sync::Arc;
 
 use milena_metrics::{Metric, Report};
 use milena_probe::{always, reachable, sometimes};
-use milena_runtime::sync::Mutex;
+use milena_runtime::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 use milena_runtime::{Disk, File, Runtime, Shared, Signal, io};
-use milena_types::Offset;
+use milena_types::{Instant, Offset};
 
 use super::file::{JournalFile, StoredHeader, Syncer};
 use super::format::{BLOCK, Cursor, FIRST_GROUP, GROUP_LEN_MAX, GroupBuilder};
 use super::recover::{Recovered, recover};
 use super::ring::Ring;
-use super::{lost, marker, units};
+use super::{lost, marker};
 use crate::commit_policy::Policy;
 use crate::error::failed;
 use crate::{LogError, RecoveryPoints, is_no_space};
 
-/// The most logs that get a marker between two rounds of segments. Each costs its round a sync of a
-/// directory.
-const ADMISSIONS_MAX: u32 = 128;
+/// The most logs that wait for a marker. One that is closed or truncated waits behind the others.
+const ADMISSIONS_MAX: usize = 512;
+/// The most markers that are made at once. The sync of a directory takes a descriptor.
+const MARKERS_AT_ONCE: usize = 16;
 /// A backlog is written in groups of about this size, so that no ticket waits for all of it.
 const GROUP_BYTES: u64 = 4 << 20;
 
@@ -47,6 +48,8 @@ pub struct JournalConfig {
     pub bytes: u64,
     /// A log with more bytes in one commit syncs its segments.
     pub commit_bytes_max: u64,
+    /// The memory for records that their segments lack. Above it, appends wait for their writes.
+    pub tail_bytes_max: u64,
 }
 
 impl JournalConfig {
@@ -81,6 +84,10 @@ pub(super) struct Parts {
     pub turn_ended: Signal,
     pub group_synced: Signal,
     pub syncer: Syncer,
+    /// The bytes in tails that their files lack.
+    pub unwritten: Shared<u64>,
+    pub marker_places: Semaphore,
+    admissions: Arc<Semaphore>,
     lost: BTreeSet<String>,
 }
 
@@ -97,14 +104,10 @@ pub(super) struct State {
     pub unsynced: BTreeMap<u64, Journaled>,
     /// The same for the groups that are being freed.
     pub due: BTreeMap<u64, Journaled>,
-    /// The logs that pad their appends, with the unit of each.
-    pub padding_units: BTreeMap<u64, u64>,
     /// The directories of the logs whose turn is taken.
     pub syncing: BTreeSet<Arc<str>>,
     pub policy: Policy,
     markers_ever: u64,
-    /// The number of markers since the last round of segments.
-    admissions: u32,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -164,7 +167,6 @@ impl State {
     fn forget(&mut self, writer: u64) {
         self.unsynced.remove(&writer);
         self.due.remove(&writer);
-        self.padding_units.remove(&writer);
     }
 }
 
@@ -197,11 +199,9 @@ impl Journal {
             ring: Ring::new(FIRST_GROUP),
             unsynced: BTreeMap::new(),
             due: BTreeMap::new(),
-            padding_units: BTreeMap::new(),
             syncing: BTreeSet::new(),
             policy: Policy::new(config.commit_bytes_max),
             markers_ever: 0,
-            admissions: 0,
         };
 
         Ok(Journal(Arc::new(Parts {
@@ -216,6 +216,9 @@ impl Journal {
             turn_ended: Signal::new(),
             group_synced: Signal::new(),
             syncer: Syncer::new(disk, points),
+            unwritten: runtime.shared(0),
+            marker_places: Semaphore::new(MARKERS_AT_ONCE),
+            admissions: Arc::new(Semaphore::new(ADMISSIONS_MAX)),
             lost,
         })))
     }
@@ -247,6 +250,14 @@ impl Journal {
         report.add(&SIZE, &labels, ring.length);
         report.add(&USED, &labels, ring.synced_bytes());
         report.add(&GROUPS, &labels, ring.synced.sequence);
+
+        let unwritten = self.0.unwritten.with_now(|bytes| *bytes);
+        report.add_limit_of(
+            "log.unwritten.bytes",
+            &labels,
+            unwritten,
+            self.tail_bytes_max(),
+        );
     }
 
     /// As [`JournalConfig::commit_bytes_max`].
@@ -273,31 +284,42 @@ impl Journal {
         })
     }
 
-    /// The largest unit of padding.
-    pub(crate) fn unit_bytes(&self) -> u64 {
-        units::largest(self.0.config.bytes)
+    /// The bytes without a pause after which a log gets a tail. A small journal has its segments written
+    /// more often, so there are fewer.
+    pub(crate) fn busy_bytes(&self) -> u64 {
+        (self.0.config.bytes / 1024).min(64 << 10)
     }
 
-    /// The unit to which the log of `writer` pads its appends, if it is written fast enough.
-    pub(crate) fn padding_unit(&self, writer: u64) -> Option<u64> {
-        self.0
-            .state
-            .with_now(|state| state.padding_units.get(&writer).copied())
+    /// As [`JournalConfig::tail_bytes_max`].
+    pub(crate) fn tail_bytes_max(&self) -> u64 {
+        self.0.config.tail_bytes_max
+    }
+
+    pub(crate) fn now(&self) -> Instant {
+        self.0.runtime.clock.now()
+    }
+
+    /// Fences the directory after an error, which then cannot pass for a mere lack of space.
+    pub(crate) fn or_fence<T>(&self, result: io::Result<T>) -> io::Result<T> {
+        result.map_err(|error| {
+            self.0.points.fence(&error.to_string());
+            io::Error::other(error)
+        })
     }
 
     /// The number for a new marker; `None` if the log must ask again later.
-    pub(crate) fn admit(&self) -> Option<u64> {
+    pub(crate) fn admit(&self) -> Option<(u64, OwnedSemaphorePermit)> {
+        let admission = self.0.admissions.clone().try_acquire_owned().ok()?;
         self.change(|state| {
             if state.phase == Phase::Unused {
                 state.phase = Phase::Wanted;
             }
-            if state.phase != Phase::InUse || state.admissions >= ADMISSIONS_MAX {
+            if state.phase != Phase::InUse {
                 return None;
             }
 
-            state.admissions += 1;
             state.markers_ever += 1;
-            Some(self.0.run + state.markers_ever)
+            Some((self.0.run + state.markers_ever, admission))
         })
     }
 
@@ -385,7 +407,6 @@ impl Journal {
     /// because a log is in one round at a time.
     pub(crate) fn note_segments(&self, writers: impl Iterator<Item = u64>) {
         self.0.state.with_now(|state| {
-            state.admissions = 0;
             for writer in writers {
                 state.forget(writer);
             }

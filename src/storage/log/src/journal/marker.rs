@@ -14,8 +14,11 @@
 
 use std::sync::Arc;
 
-use milena_runtime::{Disk, Entry, Open, io};
+use milena_probe::reachable;
+use milena_runtime::sync::oneshot;
+use milena_runtime::{Disk, Entry, Lane, Open, io};
 
+use super::Journal;
 use crate::names::{join, segment_of};
 
 const SUFFIX: &str = ".journal.deleted";
@@ -46,8 +49,42 @@ pub fn is_marker_file(name: &str) -> bool {
     is_marker(name) || is_witness || name == GUARD
 }
 
+impl Journal {
+    /// Makes a marker for the log in `dir`, in the background. The result gets its number once it is
+    /// durable. `None` if the log must ask again later.
+    pub(crate) fn make_marker(&self, dir: &str) -> Option<oneshot::Receiver<u64>> {
+        let (number, admission) = self.admit()?;
+        let (sender, receiver) = oneshot::channel();
+        let journal = self.clone();
+        let dir = dir.to_owned();
+
+        self.0
+            .runtime
+            .spawn(Lane::Data, "journal-marker", async move {
+                match journal.create_durably(&dir, number).await {
+                    Ok(()) => {
+                        reachable!("journal: a log got a marker");
+                        let _ = sender.send(number);
+                    }
+                    // Commits go on without the journal, and report a disk that is broken.
+                    Err(error) => {
+                        tracing::warn!(log = dir, %error, "the log cannot use the journal")
+                    }
+                }
+                drop(admission);
+            });
+        Some(receiver)
+    }
+
+    async fn create_durably(&self, dir: &str, number: u64) -> io::Result<()> {
+        let _place = self.0.marker_places.acquire().await;
+        create(&self.0.disk, dir, number).await?;
+        self.or_fence(self.0.disk.sync_dir(dir).await)
+    }
+}
+
 /// Creates a marker for the log in `dir`. It is durable after the next sync of `dir`.
-pub(crate) async fn create(disk: &Arc<dyn Disk>, dir: &str, number: u64) -> io::Result<()> {
+async fn create(disk: &Arc<dyn Disk>, dir: &str, number: u64) -> io::Result<()> {
     for file in [witness_name(number), GUARD.to_owned(), name(number)] {
         if let Err(error) = disk.open(&join(dir, &file), Open::Write).await {
             // A guard without a marker would outlast a clean stop.

@@ -2,10 +2,10 @@
 //! cheap sync. It is cheap because the file's blocks were written before, so that the sync changes
 //! nothing in the file system's own records.
 //!
-//! Segments are written as without a journal, and all reads go to them. A commit copies the new
-//! bytes into the journal, with their place in the segment, and syncs only the journal. The segments
-//! are synced in the background (`upkeep`), and then that part of the journal is used again. After
-//! a crash, `recover` writes the bytes to their places once more, before any log is opened.
+//! A commit copies the new bytes into the journal, with their place in the segment, and syncs only the
+//! journal. A busy log keeps them in memory meanwhile (`tail`). The segments are written and synced in
+//! the background (`upkeep`), and then that part of the journal is used again. After a crash, `recover`
+//! writes the bytes to their places, before any log is opened.
 //!
 //! # Rules
 //!
@@ -21,7 +21,7 @@
 //! 4. **Nothing waits for room.** If the journal is full, a commit syncs the segments.
 //! 5. **Two syncs of one file never overlap.** Linux reports a failed write-back only once for each
 //!    descriptor. One sync could take the error, and the other acknowledge the lost data (`turn`).
-//! 6. **Only the active segment of a log with a marker is padded** (`write::padding`).
+//! 6. **Only the active segment of a log with a marker has a tail, or ends with zeroes** (`tail`).
 //! 7. **No entry is dropped in silence.** Kafka refuses a log with a marker. If the marker is taken
 //!    away all the same, the records that the log lacks are reported and kept (`bypassed`).
 //!
@@ -37,8 +37,8 @@ pub(crate) mod marker;
 mod recover;
 mod replay;
 mod ring;
+pub(crate) mod tail;
 mod turn;
-pub(crate) mod units;
 mod upkeep;
 
 pub(crate) use handle::Journaled;

@@ -4,10 +4,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use milena_probe::sometimes;
 use milena_runtime::{File, io};
 
 use super::Journal;
+use super::tail::Tail;
 
 /// The right to sync the files of some logs, until it is dropped.
 pub(crate) struct Turn<'a> {
@@ -41,9 +43,18 @@ impl Journal {
 }
 
 impl Turn<'_> {
-    /// Syncs `files`, which belong to its logs. A failure fences the directory before the turn ends.
+    /// Writes the tails among `files`, which belong to its logs, and syncs all. A failure fences the
+    /// directory before the turn ends.
     pub async fn sync(&self, files: &[Arc<dyn File>]) -> io::Result<()> {
-        self.journal.0.syncer.sync(files).await
+        if self.journal.0.points.fenced().is_none() {
+            let writes = Vec::from_iter(files.iter().filter_map(Tail::of).map(Tail::write_out));
+            for written in join_all(writes).await {
+                self.journal.or_fence(written)?;
+            }
+        }
+
+        let files = Vec::from_iter(files.iter().map(Tail::file_behind).cloned());
+        self.journal.0.syncer.sync(&files).await
     }
 }
 

@@ -1,7 +1,6 @@
 //! The journal's background work: it prepares the file when the first log gets busy, frees groups by
 //! syncing their segments, and makes the file longer if it fills up quickly.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +13,6 @@ use super::format::{BLOCK, Cursor, FIRST_GROUP, Header};
 use super::handle::{Journal, Journaled, Need, Phase, State, Storage};
 use super::ring::Ring;
 use super::turn::Turn;
-use super::units;
 use crate::{RESERVE_BYTES, is_no_space};
 
 /// The longest time that a group stays in use if the journal does not fill up.
@@ -110,6 +108,8 @@ impl Journal {
     /// Starts this process's run. The file is durable before any log gets a marker: from then on,
     /// a start that does not find it reports a loss.
     async fn begin(&self, storage: &Storage, stored: &mut StoredHeader) -> io::Result<()> {
+        storage.file.file.bypass_cache();
+
         let length_max = self.0.config.length_max();
         let first_length = (length_max / FIRST_LENGTH_DIVISOR)
             .next_multiple_of(BLOCK)
@@ -119,9 +119,7 @@ impl Journal {
         let length = self
             .write_zeroes(storage, stored.header.length, wanted)
             .await?;
-        self.0.disk.sync_dir("").await.inspect_err(|error| {
-            self.0.points.fence(&error.to_string());
-        })?;
+        self.or_fence(self.0.disk.sync_dir("").await)?;
 
         let begun = Header {
             run: Some(self.0.run),
@@ -213,7 +211,6 @@ impl Journal {
             .0
             .state
             .with(|state| {
-                state.padding_units = padding_units(state, self.unit_bytes());
                 state.due = std::mem::take(&mut state.unsynced);
                 state.ring.synced
             })
@@ -338,18 +335,6 @@ impl Journal {
         }
         Ok(to)
     }
-}
-
-/// The logs that pad their appends until groups are freed again. None does unless the journal fills
-/// up quickly, because otherwise the disk has time to spare.
-fn padding_units(state: &State, largest: u64) -> BTreeMap<u64, u64> {
-    if state.phase != Phase::InUse || !state.is_filling_up() {
-        return BTreeMap::new();
-    }
-
-    let logs = state.unsynced.iter();
-    logs.filter_map(|(writer, log)| Some((*writer, units::for_padding(log.bytes, largest)?)))
-        .collect()
 }
 
 /// Takes the logs for one sync from those that are due and free, and adds them to those that sync.

@@ -19,12 +19,7 @@ impl Log {
         self.check_no_pending_syncs()?;
         self.leave_journal().await?;
         if let Err(error) = self.sync_all().await {
-            self.fence(format!("closing failed: {error}"));
-            return Err(LogError::Io {
-                dir: self.dir.clone(),
-                what: "closing it failed",
-                error,
-            });
+            return Err(self.fence_after("closing it failed", error));
         }
 
         // another log's sync may have failed in the meantime and fenced the directory

@@ -67,11 +67,17 @@ pub enum RootEntry {
 impl Log {
     /// Deletes the log; `unique` makes its new directory name unique. Its pending syncs must have
     /// ended. When this returns, the old directory name can be used again.
-    pub async fn delete(self, unique: Uuid) -> Result<(), LogError> {
+    pub async fn delete(mut self, unique: Uuid) -> Result<(), LogError> {
         always!(
             self.pending_syncs() == 0,
             "a deleted log has no pending syncs"
         );
+
+        // Nothing may write to its files, or create any, once its name is gone.
+        self.await_marker().await;
+        if self.has_tail() {
+            self.remove_tail().await?;
+        }
 
         let disk = self.disk.clone();
         let dir = self.dir.clone();

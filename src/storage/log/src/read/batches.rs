@@ -7,6 +7,7 @@ use milena_probe::{always, buggify, reachable};
 use milena_types::Offset;
 
 use super::walk::{Walk, ends_early};
+use crate::journal::tail::Tail;
 use crate::segment::Segment;
 use crate::segment::witness::is_intact;
 use crate::{FileSlice, LogView, ReadError};
@@ -39,6 +40,10 @@ impl LogView {
         };
         if from >= below.min(self.log_end_offset.offset()) {
             return Ok(nothing);
+        }
+
+        if let Some(tail) = Tail::of(&self.active.file) {
+            tail.note_reader();
         }
 
         // The read stops before known damage.

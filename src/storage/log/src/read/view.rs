@@ -1,5 +1,4 @@
-//! An immutable view of a log for readers. Reading it takes no lock and does not wait for the
-//! writer.
+//! An immutable view of a log for readers. Reading it does not wait for the writer.
 
 use std::sync::Arc;
 

@@ -21,6 +21,7 @@ pub use rounds::{Next, Rounds, Target};
 pub use segment::{Damage, Scrub, Scrubbed};
 
 use crate::error::failed;
+use crate::journal::tail::Tail;
 use crate::names::{SegmentFile, join, segment_file};
 use crate::segment::index::{IndexBuilder, IndexFiles};
 use crate::segment::txn_index::TxnIndex;
@@ -55,7 +56,7 @@ impl Log {
         let segment = self.segment_at(scrubbed.base);
         let base = segment.base;
         let end = segment.end;
-        let is_same = base == scrubbed.base && Arc::ptr_eq(&segment.file, &scrubbed.file);
+        let is_same = base == scrubbed.base && has_same_file(segment, &scrubbed);
         if self.cuts != scrubbed.cuts || !is_same {
             reachable!("log: a segment had changed when its scrub ended");
             return 0;
@@ -116,7 +117,7 @@ impl Log {
     /// index. Like [`Log::apply_scrub`], it ignores outdated results.
     pub async fn repair_indexes(&mut self, scrubbed: &Scrubbed) -> Result<(), LogError> {
         let segment = self.segment_at(scrubbed.base);
-        if self.cuts != scrubbed.cuts || !Arc::ptr_eq(&segment.file, &scrubbed.file) {
+        if self.cuts != scrubbed.cuts || !has_same_file(segment, scrubbed) {
             return Ok(());
         }
 
@@ -208,4 +209,11 @@ impl Log {
             .map_err(io())?;
         self.disk.sync_dir(&dir).await.map_err(io())
     }
+}
+
+fn has_same_file(segment: &Segment, scrubbed: &Scrubbed) -> bool {
+    Arc::ptr_eq(
+        Tail::file_behind(&segment.file),
+        Tail::file_behind(&scrubbed.file),
+    )
 }

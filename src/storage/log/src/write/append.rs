@@ -1,5 +1,5 @@
-//! Appends batches: check them, assign offsets, roll the segment if due, write everything in one
-//! call, then update the state derived from the batches. Records are never copied. A failed write
+//! Appends batches: check them, assign offsets, roll the segment if due, add them to its tail or
+//! write them in one call, then update the state derived from the batches. A failed write
 //! fences the log; a rejected append leaves it unchanged. If the disk is full, the partly written
 //! bytes are cut off again, durably, so that no crash brings a rejected append back.
 
@@ -351,10 +351,10 @@ impl Log {
             }
         };
 
-        self.enter_journal().await;
+        self.enter_journal();
 
         let position = self.active.size;
-        match self.write_padded(&placed.pieces, placed.bytes).await {
+        match self.add_to_segment(&placed.pieces, placed.bytes).await {
             Ok(()) => {}
             Err(error) if is_no_space(&error) => return Err(self.undo_write().await),
             Err(error) => return Err(self.fence_io("an append failed", &error)),

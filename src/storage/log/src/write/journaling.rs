@@ -4,11 +4,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use milena_probe::{always, reachable, sometimes};
+use milena_probe::sometimes;
+use milena_runtime::sync::oneshot::error::TryRecvError;
 use milena_runtime::{File, io};
+use milena_types::Instant;
 
 use crate::journal::marker;
-use crate::log::{Journaling, Tail};
+use crate::log::{Journaling, Kept};
 use crate::{Journal, Log, LogError};
 
 /// A log gets a marker after this many small commits. One that is not written pays nothing.
@@ -23,8 +25,14 @@ impl Log {
                 journal: journal.clone(),
                 marker: None,
                 small_commits: 0,
-                tail: None,
-                padded_to: 0,
+                kept: None,
+                coming_marker: None,
+                allows_tail: false,
+                can_reserve: true,
+                recent_bytes: 0,
+                last_append: Instant::default(),
+                last_read: None,
+                may_have_padding: false,
             });
         }
     }
@@ -33,37 +41,46 @@ impl Log {
     /// be taken soon. The next ticket syncs the segments.
     pub fn bypass_journal(&mut self) {
         if let Some(journaling) = &mut self.journaling {
-            journaling.tail = None;
+            journaling.kept = None;
         }
     }
 
-    /// Creates a marker if the log is busy and has none.
-    pub(crate) async fn enter_journal(&mut self) {
+    /// Asks for a marker if the log is busy and has none, or takes the one that it has asked for. A log
+    /// has only one, so removing that voids all its entries.
+    pub(crate) fn enter_journal(&mut self) {
         let Some(journaling) = &mut self.journaling else {
             return;
         };
-        if journaling.marker.is_some() || journaling.small_commits < COMMITS_UNTIL_BUSY {
+        if journaling.marker.is_some() {
             return;
         }
-        let Some(number) = journaling.journal.admit() else {
+
+        let Some(coming) = &mut journaling.coming_marker else {
+            let journal = &journaling.journal;
+            if journaling.small_commits >= COMMITS_UNTIL_BUSY
+                || journaling.recent_bytes >= journal.busy_bytes()
+            {
+                journaling.coming_marker = journal.make_marker(&self.dir);
+            }
             return;
         };
 
-        journaling.small_commits = 0;
-        if let Err(error) = marker::create(&self.disk, &self.dir, number).await {
-            // commits go on without the journal, and report a disk that is broken
-            tracing::warn!(log = %self.dir, %error, "the log cannot use the journal");
-            return;
+        match coming.try_recv() {
+            Ok(number) => journaling.marker = Some(number),
+            Err(TryRecvError::Empty) => return,
+            Err(TryRecvError::Closed) => journaling.recent_bytes = 0,
         }
+        journaling.coming_marker = None;
+        journaling.small_commits = 0;
+    }
 
-        // The next ticket syncs the marker's name. Those with entries end after it.
-        reachable!("journal: a log got a marker");
-        always!(
-            journaling.marker.is_none(),
-            "a log has one marker, so removing that voids all its entries"
-        );
-        journaling.marker = Some(number);
-        self.unsynced_dirs.insert(self.dir.clone());
+    /// Waits for a marker that is being made.
+    pub(crate) async fn await_marker(&mut self) {
+        if let Some(journaling) = &mut self.journaling
+            && let Some(coming) = journaling.coming_marker.take()
+        {
+            journaling.marker = coming.await.ok();
+        }
     }
 
     /// Keeps `pieces`, which were just written at `position` of the active segment, for the next
@@ -74,18 +91,18 @@ impl Log {
         };
 
         if self.unsynced.is_empty() {
-            journaling.tail = Some(Tail {
+            journaling.kept = Some(Kept {
                 position,
                 pieces,
                 bytes,
             });
-        } else if let Some(tail) = &mut journaling.tail {
-            tail.pieces.extend(pieces);
-            tail.bytes += bytes;
+        } else if let Some(kept) = &mut journaling.kept {
+            kept.pieces.extend(pieces);
+            kept.bytes += bytes;
         }
 
         let limit = journaling.journal.commit_bytes_max();
-        journaling.tail.take_if(|tail| tail.bytes > limit);
+        journaling.kept.take_if(|kept| kept.bytes > limit);
     }
 
     /// Whether the segments may have records that are durable only in the journal.
@@ -109,20 +126,13 @@ impl Log {
 
     /// Makes sure that no replay ever writes to the log's segments as they are now, and that the
     /// journal's upkeep leaves them alone. Durable when it returns. A failure fences the log.
-    pub(crate) async fn leave_journal(&mut self) -> Result<(), LogError> {
-        let Err(error) = self.sync_and_unmark().await else {
-            return Ok(());
-        };
-
-        self.fence(format!("leaving the journal failed: {error}"));
-        Err(LogError::Io {
-            dir: self.dir.clone(),
-            what: "leaving the journal failed",
-            error,
-        })
+    pub async fn leave_journal(&mut self) -> Result<(), LogError> {
+        let left = self.sync_and_unmark().await;
+        left.map_err(|error| self.fence_after("leaving the journal failed", error))
     }
 
     async fn sync_and_unmark(&mut self) -> io::Result<()> {
+        self.await_marker().await;
         self.cut_padding().await?;
 
         let segments = self.journaled_segments();
@@ -136,8 +146,9 @@ impl Log {
             .journal
             .release(&self.dir, self.writer.id(), &segments)
             .await?;
-        journaling.tail = None;
+        journaling.kept = None;
         journaling.small_commits = 0;
+        journaling.recent_bytes = 0;
 
         let Some(number) = journaling.marker.take() else {
             return Ok(());

@@ -76,6 +76,7 @@ impl Log {
             return Ok(self.log_end_offset());
         }
 
+        self.remove_tail().await?;
         let replayed = match self.replay(offset).await {
             Ok(Ok(replayed)) => replayed,
             Ok(Err(InDamage { offset, reason })) => {

@@ -24,6 +24,7 @@ const TINY: JournalConfig = JournalConfig {
     is_enabled: true,
     bytes: 16 * BLOCK,
     commit_bytes_max: 6000,
+    tail_bytes_max: 8000,
 };
 const COMPACTED: LogConfig = LogConfig {
     compacted: true,
@@ -247,7 +248,8 @@ impl Test<'_> {
             }
             190 => self.disk.fail_in(self.random.below(30)),
             191 => self.disk.full_in(self.random.below(6)),
-            192 => log.remove_padding().await?,
+            192 => log.remove_tail().await?,
+            193 => log.allow_tail(!self.one_in(2)),
             _ => self.failures += self.disk.heal(),
         }
         Ok(())

@@ -82,6 +82,7 @@ impl Process {
         let config = self.log_config;
         let mut log = Log::create_with(&self.mounted, &self.points, dir, Uuid::ONE, config).await?;
         log.use_journal(&self.journal);
+        log.allow_tail(true);
         Ok(log)
     }
 
@@ -91,6 +92,7 @@ impl Process {
         let opened = Log::open_lazily(&self.mounted, &self.points, dir, files, config, NOW);
         let (mut log, _) = opened.await?;
         log.use_journal(&self.journal);
+        log.allow_tail(true);
         Ok(log)
     }
 

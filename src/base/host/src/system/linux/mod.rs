@@ -11,7 +11,8 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use rustix::fs::{
-    OFlags, PROC_SUPER_MAGIC, fcntl_getfl, fcntl_setfl, fdatasync, fstatfs, sendfile, statfs,
+    FallocateFlags, Mode, OFlags, PROC_SUPER_MAGIC, fallocate, fcntl_getfl, fcntl_setfl, fdatasync,
+    fstatfs, fstatvfs, sendfile, statfs,
 };
 use rustix::io::{Errno, ReadWriteFlags, preadv2, retry_on_intr};
 use rustix::rand::{GetRandomFlags, getrandom};
@@ -20,6 +21,10 @@ use super::{ProcessUsage, System, WholeFileSystem};
 
 /// From `fcntl.h`. The `libc` crate lacks it.
 const F_SETSIG: libc::c_int = 10;
+
+const HUGE_PAGE: usize = 2 << 20;
+/// The last bytes of a disk are not reserved for one file, because others may need them sooner.
+const UNRESERVED_BYTES: u64 = 64 << 20;
 
 pub(super) struct Linux;
 
@@ -52,6 +57,57 @@ impl System for Linux {
         let _ = sync_range(file, range.start, len, libc::SYNC_FILE_RANGE_WRITE);
     }
 
+    fn reserve(&self, file: &File, range: Range<u64>) -> io::Result<()> {
+        if !is_written_in_place(file) {
+            return Err(io::ErrorKind::Unsupported.into());
+        }
+
+        let len = range.end - range.start;
+        let stat = fstatvfs(file)?;
+        if stat.f_bavail.saturating_mul(stat.f_frsize) < len + UNRESERVED_BYTES {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        Ok(fallocate(
+            file,
+            FallocateFlags::KEEP_SIZE,
+            range.start,
+            len,
+        )?)
+    }
+
+    fn open_uncached(&self, file: &File) -> Option<File> {
+        if !is_written_in_place(file) {
+            return None;
+        }
+
+        // This finds the file even after a rename.
+        let path = format!("/proc/self/fd/{}", file.as_raw_fd());
+        let flags = OFlags::WRONLY | OFlags::DIRECT | OFlags::CLOEXEC;
+        Some(rustix::fs::open(path, flags, Mode::empty()).ok()?.into())
+    }
+
+    #[expect(
+        unsafe_code,
+        reason = "an allocator may return memory that has small pages already"
+    )]
+    fn huge_page(&self) -> io::Result<&'static mut [u8]> {
+        let access = libc::PROT_READ | libc::PROT_WRITE;
+        let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS;
+
+        // SAFETY: the mapping is new, zeroed and never unmapped. It has twice the size, so it contains
+        // an aligned page.
+        unsafe {
+            let mapped = libc::mmap(std::ptr::null_mut(), 2 * HUGE_PAGE, access, flags, -1, 0);
+            if mapped == libc::MAP_FAILED {
+                return Err(io::Error::last_os_error());
+            }
+
+            let page = mapped.map_addr(|address| address.next_multiple_of(HUGE_PAGE));
+            libc::madvise(page, HUGE_PAGE, libc::MADV_HUGEPAGE);
+            Ok(std::slice::from_raw_parts_mut(page.cast(), HUGE_PAGE))
+        }
+    }
+
     #[expect(unsafe_code, reason = "rustix does not support leases")]
     fn is_open_only_here(&self, file: &File) -> bool {
         // SAFETY: the descriptor stays open while `file` is borrowed, and no memory is passed.
@@ -82,22 +138,7 @@ impl System for Linux {
     }
 
     fn file_system_name(&self, directory: &Path) -> Option<&'static str> {
-        // The width of this field depends on the platform. Its values have 32 bits.
-        let magic = statfs(directory).ok()?.f_type as u32;
-        Some(match magic {
-            0xef53 => "ext4",
-            0x5846_5342 => "xfs",
-            0x9123_683e => "btrfs",
-            0x2fc1_2fc1 => "zfs",
-            0x0102_1994 => "tmpfs",
-            0x8584_58f6 => "ramfs",
-            0x794c_7630 => "overlay",
-            0x6969 => "nfs",
-            0xff53_4d42 | 0xfe53_4d42 => "smb",
-            0x0102_1997 => "9p",
-            0x6573_5546 => "fuse",
-            _ => return None,
-        })
+        name_of(&statfs(directory).ok()?)
     }
 
     fn lookup_access(&self) -> OFlags {
@@ -137,6 +178,32 @@ impl System for Linux {
     fn usage(&self) -> ProcessUsage {
         procfs::usage()
     }
+}
+
+fn name_of(stat: &rustix::fs::StatFs) -> Option<&'static str> {
+    // The width of this field depends on the platform. Its values have 32 bits.
+    let magic = stat.f_type as u32;
+    Some(match magic {
+        0xef53 => "ext4",
+        0x5846_5342 => "xfs",
+        0x9123_683e => "btrfs",
+        0x2fc1_2fc1 => "zfs",
+        0x0102_1994 => "tmpfs",
+        0x8584_58f6 => "ramfs",
+        0x794c_7630 => "overlay",
+        0x6969 => "nfs",
+        0xff53_4d42 | 0xfe53_4d42 => "smb",
+        0x0102_1997 => "9p",
+        0x6573_5546 => "fuse",
+        _ => return None,
+    })
+}
+
+/// Whether `file` is on a file system that overwrites its blocks. One that copies on write, such as
+/// ZFS or btrfs, needs new space for each write, whatever was allocated before.
+fn is_written_in_place(file: &File) -> bool {
+    let name = fstatfs(file).ok().and_then(|stat| name_of(&stat));
+    matches!(name, Some("ext4" | "xfs" | "tmpfs"))
 }
 
 /// Calls sync_file_range(2). A `len` of 0 means up to the end of the file.

@@ -56,6 +56,8 @@ enum Step {
         #[command(flatten)]
         configuration: Configuration,
     },
+    /// Complete the segments of a killed node from its journals, so that other programs can read them
+    Segments(Configuration),
 }
 
 #[derive(Args)]
@@ -112,6 +114,22 @@ pub async fn run(runtime: &Runtime, options: Recover) -> Result<(), Problem> {
 
             output::line(format_args!("the old metadata log is kept as {kept}"));
             output::line("start the nodes when all of them have this plan");
+        }
+        Step::Segments(configuration) => {
+            // A survey replays the journals, and opens and closes each log.
+            let node = open(runtime, configuration).await?;
+            let survey = Survey::take(&node)
+                .await
+                .map_err(|error| error.to_string())?;
+            if !survey.problems.is_empty() {
+                let problems = survey.problems.join("; ");
+                return Err(format!("the journals are replayed, but {problems}"));
+            }
+
+            output::line(format_args!(
+                "logs with complete segments: {}",
+                survey.log_count()
+            ));
         }
     }
     Ok(())

@@ -1,0 +1,146 @@
+//! When a log has a tail (`journal::tail`). Beginning and ending one costs disk calls, so a log that
+//! is seldom written has none, and writes each append to its file.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use milena_probe::{always, reachable};
+use milena_runtime::io;
+
+use crate::journal::tail::Tail;
+use crate::{Log, LogError};
+
+/// A log without an append for this long is no longer busy.
+pub const CALM_AFTER: Duration = Duration::from_secs(1);
+/// This many appends make a log busy, however small they are.
+const APPENDS_UNTIL_BUSY: u64 = 32;
+
+impl Log {
+    /// Says whether appends may stay in memory, where a kill loses them unless they are committed. An
+    /// owner that allows it must [`Log::leave_journal`] before it drops a log whose directory works.
+    pub fn allow_tail(&mut self, is_allowed: bool) {
+        if let Some(journaling) = &mut self.journaling {
+            journaling.allows_tail = is_allowed;
+        }
+    }
+
+    /// Whether the file of the active segment may lack records, or end with zeroes.
+    pub fn has_tail(&self) -> bool {
+        Tail::of(&self.active.file).is_some()
+    }
+
+    /// Completes the file, so that tools find all batches and nothing else there. Call this when the
+    /// log has calmed down. A failure fences the log.
+    pub async fn remove_tail(&mut self) -> Result<(), LogError> {
+        self.check_not_fenced()?;
+        let ended = self.end_tail().await;
+        ended.map_err(|error| self.fence_after("writing its newest records failed", error))
+    }
+
+    /// Adds `pieces`, which have `bytes` bytes, to the active segment.
+    pub(crate) async fn add_to_segment(&mut self, pieces: &[Bytes], bytes: u64) -> io::Result<()> {
+        let position = u64::from(self.active.size);
+        if self.keeps_tail(bytes)
+            && let Some(tail) = Tail::of(&self.active.file)
+            && let Some(journaling) = &mut self.journaling
+        {
+            let mut pushed = tail.push(position..position + bytes, pieces);
+            if pushed.is_none() {
+                match Box::pin(tail.make_room(bytes)).await {
+                    Ok(()) => pushed = tail.push(position..position + bytes, pieces),
+                    Err(error) => {
+                        journaling.can_reserve = error.kind() != io::ErrorKind::Unsupported
+                    }
+                }
+            }
+
+            let journal = &journaling.journal;
+            match pushed {
+                Some(unwritten) if unwritten <= journal.tail_bytes_max() => return Ok(()),
+                Some(_) => {
+                    reachable!("tail: an append waited because the memory was used up");
+                    return journal.or_fence(Box::pin(tail.write_out()).await);
+                }
+                // The write below shows whether the disk is full or broken.
+                None => {
+                    reachable!("tail: no space could be reserved");
+                    journaling.recent_bytes = 0;
+                }
+            }
+        }
+
+        if self.has_tail() {
+            Box::pin(self.end_tail()).await?;
+        }
+        self.active.file.write_at(position, pieces).await
+    }
+
+    /// Notes an append of `bytes`, and begins a tail if that makes the log busy. Returns whether the
+    /// append belongs there.
+    fn keeps_tail(&mut self, bytes: u64) -> bool {
+        let has_tail = self.has_tail();
+        let Some(journaling) = &mut self.journaling else {
+            return false;
+        };
+        if !journaling.allows_tail || !journaling.can_reserve || self.config.preallocate {
+            return false;
+        }
+        if has_tail {
+            always!(
+                journaling.marker.is_some(),
+                "a log with a tail has a marker"
+            );
+            return true;
+        }
+
+        let journal = &journaling.journal;
+        let now = journal.now();
+        if now.since(journaling.last_append) >= CALM_AFTER {
+            journaling.recent_bytes = 0;
+        }
+        journaling.last_append = now;
+        journaling.recent_bytes += bytes.max(journal.busy_bytes() / APPENDS_UNTIL_BUSY);
+        if journaling.recent_bytes < journal.busy_bytes() || journaling.marker.is_none() {
+            return false;
+        }
+
+        reachable!("tail: a log began one");
+        let file = self.active.file.clone();
+        let size = u64::from(self.active.size);
+        self.active.file = Arc::new(Tail::new(journal, file, size, journaling.last_read));
+        journaling.may_have_padding = true;
+        true
+    }
+
+    async fn end_tail(&mut self) -> io::Result<()> {
+        let (Some(tail), Some(journaling)) = (Tail::of(&self.active.file), &mut self.journaling)
+        else {
+            return Ok(());
+        };
+
+        journaling.last_read = journaling.journal.or_fence(tail.end().await)?;
+        self.active.file = tail.file.clone();
+        if let Some(unsynced) = self.unsynced.get_mut(&self.active.base) {
+            *unsynced = self.active.file.clone();
+        }
+        Ok(())
+    }
+
+    /// Leaves the active segment without a tail, and durably without the zeroes that fill the last
+    /// block of a write past the cache. A recovery cuts them off, as Kafka's does. But it also drops
+    /// the segments after them, and expects none after a clean stop.
+    pub(crate) async fn cut_padding(&mut self) -> io::Result<()> {
+        self.end_tail().await?;
+
+        if let Some(journaling) = &mut self.journaling
+            && std::mem::take(&mut journaling.may_have_padding)
+        {
+            reachable!("log: padding was cut off");
+
+            // A failed sync must fence the log, so it may not pass for a mere lack of space.
+            self.sync_active().await.map_err(io::Error::other)?;
+        }
+        Ok(())
+    }
+}
