@@ -106,6 +106,10 @@ class Servers:
         program = [PEER_KAFKA, "tool", "kafka-storage"] if node in self.kafkas else [self.binary]
         run([*program, "format", f"--cluster-id={CLUSTER_ID}", "--config", self.file(node), *options], env=os.environ | QUICK_JVM)
 
+    def complete_segments(self, node: int) -> None:
+        """Prepares the directory of a killed Milena for Apache Kafka."""
+        run([self.binary, "cluster", "recover", "segments", "--config", self.file(node)])
+
     def command(self, node: int) -> Command:
         if node in self.kafkas:
             return [PEER_KAFKA, "tool", "kafka-server-start", self.file(node)]

@@ -304,7 +304,7 @@ def test_a_debugging_tool_sees_beyond_an_open_transaction(server: str) -> None:
 
 
 def test_the_way_back_after_a_crash_needs_no_start_of_milena(server: str) -> None:
-    """Only the process has ended, so the segments have all that the journal has."""
+    """One command on the stopped node gives the segments all that the journal has."""
     with servers.Servers(programs.milena()) as running:
         node = Node(running)
         node.create("t")
@@ -313,14 +313,13 @@ def test_the_way_back_after_a_crash_needs_no_start_of_milena(server: str) -> Non
         node.link.close()
         running.processes[1].kill()
 
-        for guard in node.data.glob("*/start-and-stop-milena-*.snapshot"):
-            guard.unlink()
+        running.complete_segments(1)
+        assert not list(node.data.glob("*/start-and-stop-milena-*"))
         if server == "kafka":
             running.kafkas.add(1)
         else:
-            # Kafka deletes the markers when it loads a log, and then nothing is replayed.
-            for marker in node.data.glob("*/*.journal.deleted"):
-                marker.unlink()
+            # Kafka does not read it.
+            (node.data / ".milena-journal").unlink()
 
         node.start("t")
         until_equal("all records are served", lambda: node.offsets("t"), list(range(300)))

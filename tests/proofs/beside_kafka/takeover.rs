@@ -150,7 +150,10 @@ fn a_node_moves_from_us_to_kafka_and_back_with_all_its_data() {
     assert_eq!(node.read("theirs"), (0..50).collect::<Vec<_>>());
     // kill both without a clean shutdown
     node.mixed.cluster.kill(0);
-    remove_guards(&node.mixed.cluster.members[0].data);
+    let completed = milena(&["cluster", "recover", "segments", "--config"])
+        .arg(&node.mixed.cluster.members[0].config)
+        .status();
+    assert!(completed.expect("the built binary runs").success());
     node.hand_to_kafka("theirs");
     node.write("theirs", 50..60);
     node.mixed.kill(0);

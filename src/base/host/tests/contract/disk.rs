@@ -210,3 +210,24 @@ fn reads_stop_at_the_end_of_the_file() {
         assert_eq!(cut[5..], [0, 0], "a file is extended with zeroes");
     });
 }
+
+#[test]
+fn writes_past_the_cache_replace_what_was_cached_and_reserved_space_has_no_length() {
+    on_both_disks(|disk| async move {
+        let content = Bytes::from(pattern(600 << 10));
+        let file = disk.open("f", Open::New).await.unwrap();
+        file.write_at(0, &[content.slice(..5000)]).await.unwrap();
+
+        if let Err(error) = file.reserve(5000..1 << 20).await {
+            assert_eq!(error.kind(), ErrorKind::Unsupported);
+        }
+        assert_eq!(file.len().await.unwrap(), 5000);
+
+        let pieces = [content.slice(4096..4099), content.slice(4099..)];
+        file.write_uncached_at(4096, &pieces).await.unwrap();
+
+        let mut read = vec![0; 1 << 20];
+        let len = file.read_up_to_at(0, &mut read).await.unwrap();
+        assert!(read[..len] == content);
+    });
+}

@@ -228,7 +228,7 @@ pub(super) static KEYS: &[Key] = &[
     ),
     key("milena.log.journal.enable", Kind::Boolean, Text("true"), Any).supported(
         "Whether small commits are synced in one journal for each log directory, which is several \
-         times faster than syncing their segments. After a power loss, Milena must then start \
+         times faster than syncing their segments. After a crash, Milena must then start \
          before another program reads the segments.",
     ),
     key(

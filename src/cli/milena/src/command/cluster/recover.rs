@@ -56,7 +56,7 @@ enum Step {
         #[command(flatten)]
         configuration: Configuration,
     },
-    /// Complete the segments of a killed node from its journals, so that other programs can read them
+    /// Complete the segments of a killed node from its journals, for other programs
     Segments(Configuration),
 }
 
