@@ -75,6 +75,9 @@ pub struct ConnectionInfo {
     pub software: Arc<OnceLock<ClientSoftware>>,
 }
 
+/// The name and version of a client's software are kept if together they are no longer than this.
+const SOFTWARE_BYTES_MAX: usize = 256;
+
 /// The library that a client says it uses (KIP-511).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ClientSoftware {
@@ -85,6 +88,17 @@ pub struct ClientSoftware {
 }
 
 impl ConnectionInfo {
+    /// Keeps the first software that the client names in ApiVersions. Metrics show it, and
+    /// subscriptions to client metrics can select by it (KIP-714).
+    pub fn note_software(&self, name: &str, version: &str) {
+        if !name.is_empty() && name.len() + version.len() <= SOFTWARE_BYTES_MAX {
+            self.software.get_or_init(|| ClientSoftware {
+                name: name.to_owned(),
+                version: version.to_owned(),
+            });
+        }
+    }
+
     /// The same connection with another identity.
     pub fn with_identity(&self, identity: Identity) -> ConnectionInfo {
         ConnectionInfo {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use milena_metadata::{add_features, has_valid_software_names};
-use milena_rpc::{ClientSoftware, Reply, ReplyFuture, Request};
+use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_types::ErrorCode;
 use milena_wire::ApiKey;
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
@@ -11,9 +11,6 @@ use milena_wire::messages::api_versions_response::{ApiVersion, ApiVersionsRespon
 
 use super::undecodable;
 use crate::broker::Broker;
-
-/// The name and version of a client's software are kept if together they are no longer than this.
-const SOFTWARE_BYTES_MAX: usize = 256;
 
 /// Answers with those of the `served` APIs that this broker offers.
 pub async fn handle(broker: &Arc<Broker>, served: &[ApiKey], request: Request) -> ReplyFuture {
@@ -38,21 +35,12 @@ pub async fn handle(broker: &Arc<Broker>, served: &[ApiKey], request: Request) -
         return Reply::of(&request, &rejection).ready();
     }
 
-    note_software(&request, &body);
+    request.connection.note_software(
+        body.client_software_name.as_str(),
+        body.client_software_version.as_str(),
+    );
     let response = versions(broker, served, request.version).await;
     Reply::of(&request, &response).ready()
-}
-
-/// Subscriptions to client metrics can select clients by their software (KIP-714).
-fn note_software(request: &Request, body: &ApiVersionsRequest) {
-    let name = body.client_software_name.as_str();
-    let version = body.client_software_version.as_str();
-    if !name.is_empty() && name.len() + version.len() <= SOFTWARE_BYTES_MAX {
-        request.connection.software.get_or_init(|| ClientSoftware {
-            name: name.to_owned(),
-            version: version.to_owned(),
-        });
-    }
 }
 
 /// A client that names another cluster or node as its destination must return to its bootstrap

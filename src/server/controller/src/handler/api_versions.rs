@@ -39,6 +39,11 @@ pub(crate) async fn answer(
         return error_response(ErrorCode::RebootstrapRequired);
     }
 
+    request.connection.note_software(
+        body.client_software_name.as_str(),
+        body.client_software_version.as_str(),
+    );
+
     let mut response = ApiVersionsResponse::default();
     for &key in ApiKey::ALL.iter() {
         if let Some(versions) = apis::versions(key) {
