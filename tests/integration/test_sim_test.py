@@ -62,6 +62,11 @@ VERDICTS = {
         1,
         ["\nfailed-write: ", "like 5 more", "MESSAGE_TOO_LARGE"],
     ),
+    "an acknowledged write must be stored": (
+        ["--output", "items", "--", "env", f"PYTHONPATH={ROOT}/tests", *app("one_sequence")],
+        1,
+        ["\nreused-sequence: item 1 was acknowledged", "(4 in all)", "the result of each send"],
+    ),
     "doubles pass, and a fault that cannot strike does not": (
         [*ROWS, "--only", "kill-before-commit,scaling", "--", *app("jobs")],
         2,
