@@ -3,6 +3,7 @@
 //! `n` is always event `n`.
 
 use std::collections::BTreeMap;
+use std::io::ErrorKind;
 
 use milena_batch::BatchHeader;
 use milena_log::journal::JOURNAL;
@@ -104,7 +105,7 @@ fn connection(moment: &mut Moment) {
         .and_then(|end| end.split('.').next())
         .unwrap_or_default();
 
-    let reset = (std::io::ErrorKind::ConnectionReset as u64).to_string();
+    let reset = (ErrorKind::ConnectionReset as u64).to_string();
     let how = match (moment.kind.as_str(), words.next()) {
         ("recv-error", Some(kind)) if kind == reset => "connection reset",
         ("recv-error", _) => "nothing was acknowledged for too long",
@@ -279,9 +280,12 @@ fn disk_done(
     };
     moment.detail = begin.detail.clone();
 
-    if failed.is_some_and(|error| error == std::io::ErrorKind::NotFound.to_string()) {
-        // A node often looks for a file that need not exist.
+    // A node often looks for a file that need not exist, or creates a directory that may exist.
+    let has_error = |kind: ErrorKind| failed == Some(kind.to_string().as_str());
+    if has_error(ErrorKind::NotFound) {
         moment.kind = "not-found".to_owned();
+    } else if has_error(ErrorKind::AlreadyExists) {
+        moment.kind = "exists".to_owned();
     } else if let Some(error) = failed {
         moment.kind = format!("{}-fails", begin.kind);
         moment.layer = Layer::Disk;
