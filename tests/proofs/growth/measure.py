@@ -168,7 +168,7 @@ def row(small: Costs, large: Costs) -> str:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="run", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("regex", nargs="?", default="", help="the dimensions to run")
     parser.add_argument("--scale", type=float, default=1, help="multiplies every N")
     parser.add_argument("--dir", default="/dev/shm", help="where the data lies; needs 500 MB")

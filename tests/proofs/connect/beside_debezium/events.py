@@ -122,7 +122,7 @@ def run_seed(server: Server, seed: int, workers: list[Worker], tally: Tally, kee
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="run events", description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("database", choices=["postgres", "mysql"])
     parser.add_argument("--from", dest="first", type=int, default=0, help="the first seed")
     parser.add_argument("--seeds", type=int, default=10)

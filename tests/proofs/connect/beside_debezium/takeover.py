@@ -178,7 +178,7 @@ def start(lab: Lab, database: str) -> Postgres | MySql:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="run takeover", description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", choices=DATABASES, action="append")
     databases = parser.parse_args().only or DATABASES
 
