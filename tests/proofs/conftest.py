@@ -29,6 +29,7 @@ def pytest_collection_modifyitems(session: pytest.Session, config: pytest.Config
     if session.testsfailed:
         return
 
+    collected = set(items)
     known = {name for item in items for name in sections_of(item)}
     if config.getoption("--list", False):
         print("", *sorted(known), sep="\n")
@@ -48,3 +49,5 @@ def pytest_collection_modifyitems(session: pytest.Session, config: pytest.Config
         proofs = [item for item in items if not item.get_closest_marker("measure") and not item.get_closest_marker("manual")]
         chosen = sorted({sections_of(item)[0] for item in proofs})[part::parts]
         items[:] = [item for item in proofs if sections_of(item)[0] in chosen]
+
+    config.hook.pytest_deselected(items=list(collected - set(items)))

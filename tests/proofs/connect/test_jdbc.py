@@ -97,6 +97,8 @@ def problems(config: Config) -> str:
 def validation() -> None:
     postgres.sql("CREATE ROLE reader LOGIN PASSWORD 'right'")
     wrong = {"connection_user": "reader", "connection_password": "wrong"}
+    # For an unknown user, MySQL asks for a login method at random.
+    sql(mysql, "CREATE USER reader IDENTIFIED BY 'another'")
     for server in (postgres, mysql):
         sql(server, "CREATE TABLE loose (id int)")
         expect("a valid source", problems(source(server, "bulk", "v", table_whitelist="loose")), "")

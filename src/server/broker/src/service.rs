@@ -399,8 +399,10 @@ mod tests {
             .filter_map(|row| row.split('|').next())
             .flat_map(words)
             .collect();
-        let compared: BTreeSet<&str> =
-            words(include_str!("../../../../tests/proofs/security/matrix_cases.py")).collect();
+        let compared: BTreeSet<&str> = words(include_str!(
+            "../../../../tests/proofs/security/matrix_cases.py"
+        ))
+        .collect();
 
         for key in SERVED {
             assert!(
