@@ -1,6 +1,8 @@
 //! One more event costs a node about the same beside much state as beside little. The simulated
 //! world runs on one thread, so all its work can be counted in allocations.
 
+mod counting;
+mod produce;
 mod rig;
 
 use std::time::Duration;
@@ -187,7 +189,7 @@ fn a_record_overtakes_the_listings_that_came_before_it() {
         node.create("t", 1).await;
         let mut clients = Vec::new();
         for _ in 0..CLIENTS {
-            clients.push(Session::open(runtime, "n1").await.broker);
+            clients.push(node.open("n1").await.broker);
         }
 
         let answered = runtime.shared(0);
@@ -259,7 +261,7 @@ fn a_mirrored_record_costs_the_same_beside_idle_partitions() {
     }
 
     simulate(2, |source| async move {
-        let target = Session::open(&source.runtime, "n2").await;
+        let target = source.open("n2").await;
         source.create("busy", 1).await;
         let cluster = source.broker.call(&all_topics()).await.unwrap();
         let mirror = Mirror {
