@@ -71,7 +71,7 @@ impl Waiters {
         self.wake_some(Some(kind), |_| kind == Kind::Replication);
     }
 
-    /// Wakes all waiters after a sync that has brought the partition to `reached`, or `only` one kind
+    /// Wakes all waiters when the partition has `reached` an offset, or `only` one kind
     /// if the high watermark has not moved. Produces that need more than that are left alone.
     pub(crate) fn wake_up_to(&self, reached: Offset, only: Option<Kind>) {
         self.wake_some(only, |wait| {

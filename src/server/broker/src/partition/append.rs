@@ -153,10 +153,10 @@ impl Partition {
                 if !state.copy.is_half_restored {
                     state.check_restored()?;
                 }
-                state.replica.check_append(acks)
+                let leader_epoch = state.replica.check_append(acks)?;
+                state.check_gate().map(|()| leader_epoch)
             })
             .await?;
-        self.state.with(|state| state.check_gate()).await?;
         self.check_space()?;
 
         let ambiguous = self.with_ambiguous_producer(&batches);
@@ -278,16 +278,12 @@ impl Partition {
         let mut has_waited = false;
         loop {
             // The produce is added under the lock of the state, so that it misses no change.
-            let checked = self
-                .state
-                .with(|state| match state.replica.acknowledgement(wait) {
-                    Acknowledgement::Done(code) => ControlFlow::Break(code),
-                    Acknowledgement::Wait => ControlFlow::Continue(self.waiters.add_produce(
-                        &self.runtime,
-                        wait,
-                        deadline,
-                    )),
-                });
+            let checked = self.state.with(|state| {
+                if let Acknowledgement::Done(code) = state.replica.acknowledgement(wait) {
+                    return ControlFlow::Break(code);
+                }
+                ControlFlow::Continue(self.waiters.add_produce(&self.runtime, wait, deadline))
+            });
             let woken = match checked.await {
                 ControlFlow::Break(code) => return Ok(code),
                 ControlFlow::Continue(woken) => woken,

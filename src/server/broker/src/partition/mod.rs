@@ -415,6 +415,7 @@ impl Partition {
     /// Passes `event` to the core, and wakes the requests that may be complete now.
     pub(crate) fn react(&self, state: &mut State, event: Event) -> Vec<Action> {
         let is_append = matches!(event, Event::Appended { .. });
+        let is_fetch = matches!(event, Event::Fetched(_));
         let is_progress = is_progress_of_replicas(&event, &state.replica);
         let actions = self.react_without_waking(state, event);
 
@@ -429,7 +430,10 @@ impl Partition {
             .iter()
             .any(|action| matches!(action, Action::ReviewWaiters));
 
-        if has_advanced || (must_review && !is_progress) {
+        if has_advanced && is_fetch {
+            let high_watermark = state.replica.high_watermark().offset();
+            self.waiters.wake_up_to(high_watermark, None);
+        } else if has_advanced || (must_review && !is_progress) {
             self.waiters.wake_all();
         } else if must_review {
             // This can complete a produce or a deletion, and changes nothing for a fetch.

@@ -101,10 +101,10 @@ impl Partition {
 
     /// Whether this follower has records below `end` that it will acknowledge after a sync.
     pub(crate) fn is_syncing(&self, end: Offset) -> bool {
-        !self.directory().has_failed()
-            && self.state.with_now(|state| {
-                !state.replica.is_synced() && state.replica.own_end().offset() < end
-            })
+        let is_behind = self
+            .state
+            .with_now(|state| !state.replica.is_synced() && state.replica.own_end().offset() < end);
+        is_behind && !self.directory().has_failed()
     }
 
     /// Applies the leader's answer to `fetch`.
@@ -620,7 +620,7 @@ impl Partition {
 
         // A full disk does not stop this step, because a higher log start frees space.
         let is_log_usable = matches!(appended, Ok(()) | Err(AppendError::NoSpace { .. }));
-        if is_log_usable {
+        if is_log_usable && response.log_start > log_start.offset() {
             self.follow_log_start(log, response.log_start).await;
         }
 
