@@ -83,7 +83,7 @@ async fn run(context: RunContext, runtime: Runtime, StrainArgs { how }: StrainAr
     context.disrupt(Scope::All, TIMEOUT);
     let trial = Trial {
         cluster: context.cluster.clone(),
-        client: client(&context, &runtime, OPERATION.name, 5 * SECOND),
+        client: client(&context, &runtime, "strain", 5 * SECOND),
         how,
     };
 
