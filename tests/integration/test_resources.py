@@ -17,7 +17,16 @@ from harness.servers import FEW_PARTITIONS, Servers
 from harness.waiting import until, until_equal
 from twin.link import Link, errors, request
 
-from .test_as_kafka_logs import BROKER, EARLIEST, LATEST, NOT_ENOUGH_REPLICAS, QUICK, TOPIC, Node, batch
+from .test_as_kafka_logs import (
+    BROKER,
+    EARLIEST,
+    LATEST,
+    NOT_ENOUGH_REPLICAS,
+    QUICK,
+    TOPIC,
+    Node,
+    batch,
+)
 
 MIB = 1 << 20
 GROUP_MAX_SIZE_REACHED = 81
@@ -31,7 +40,7 @@ def test_the_reserve_does_not_compress_even_after_an_upgrade() -> None:
     reserve.write_bytes(bytes(MIB))
 
     with servers:
-        until("it is replaced", lambda: reserve.exists() and len(zlib.compress(reserve.read_bytes())) >= MIB)
+        assert len(zlib.compress(reserve.read_bytes())) >= MIB
 
 
 @pytest.mark.parametrize("options", ["-t ramfs", "-t tmpfs -o size=8E"])
