@@ -57,9 +57,7 @@ impl DiskWatch {
     pub(super) fn read_meters(&self) {
         self.state.with_now(|state| {
             let now = self.runtime.clock.now();
-            if !super::is_planted("reads") {
-                state.reads.add(self.work.reads.take(), now);
-            }
+            state.reads.add(self.work.reads.take(), now);
             state.writes.add(self.work.writes.take(), now);
 
             let mut syncs = self.work.syncs.take();
@@ -80,9 +78,7 @@ impl DiskWatch {
             for calls in [&state.reads, &state.writes, &state.syncs] {
                 symptoms.delay_ms = symptoms.delay_ms.max(calls.delay().as_millis() as u64);
                 symptoms.waited_ms = symptoms.waited_ms.max(calls.waited().as_millis() as u64);
-                if !super::is_planted("load") {
-                    symptoms.load += calls.load();
-                }
+                symptoms.load += calls.load();
             }
             symptoms
         })

@@ -309,9 +309,7 @@ impl SicknessWatch {
 
             let standing = partition.standing();
             if standing.leads.is_some_and(|(_, isr)| isr.len() > 1) {
-                if !is_planted("lone") {
-                    partition.expect_replacement();
-                }
+                partition.expect_replacement();
                 claims.push(LeaderClaim {
                     topic: partition.id.topic_id.0,
                     partition: partition.id.partition.get(),
@@ -342,9 +340,4 @@ impl SicknessWatch {
         tracing::warn!("this broker {what}");
         self.recorder.record_own(kind, None, &what);
     }
-}
-
-#[allow(clippy::disallowed_methods, reason = "a temporary switch")]
-fn is_planted(name: &str) -> bool {
-    std::env::var("PLANTED_HEALTH").is_ok_and(|names| names.contains(name))
 }

@@ -127,7 +127,7 @@ impl PeerProbes {
         let Ok(client) = connecting.await else {
             return false;
         };
-        super::is_planted("packets") || client.call(&large_request()).await.is_ok()
+        client.call(&large_request()).await.is_ok()
     }
 }
 

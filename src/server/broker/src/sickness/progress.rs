@@ -69,7 +69,7 @@ impl Progress {
         let fastest = recent().filter_map(|reading| reading.fastest).min();
         let fastest = fastest.filter(|_| has_lasted).unwrap_or_default();
 
-        let stutters = self.waited() >= self.window * 3 / 2 && !super::is_planted("stutter");
+        let stutters = self.waited() >= self.window * 3 / 2;
         if !stutters && !self.is_hung() {
             return fastest;
         }
