@@ -94,7 +94,7 @@ def check_an_unused_volume_is_named(engine: Engine) -> None:
 
 def check_an_own_command_uses_a_new_volume(engine: Engine) -> None:
     serve = f"exec milena serve --data /kafka --listen 0.0.0.0:9092 --ready-line '{READY}'"
-    for script in [serve, f"milena format --data /kafka --cluster-id $(milena random-uuid) --standalone && {serve}"]:
+    for script in [serve, f"milena format --data /kafka --cluster-id $(milena random-uuid) && {serve}"]:
         with Project(engine, {"broker": with_volumes("/kafka") | {"command": ["bash", "-c", script]}}) as project:
             project.up()
             stock_client.write_and_read(BROKER, "in the volume")
