@@ -94,7 +94,8 @@ def check_an_unused_volume_is_named(engine: Engine) -> None:
 
 def check_an_own_command_uses_a_new_volume(engine: Engine) -> None:
     serve = f"exec milena serve --data /kafka --listen 0.0.0.0:9092 --ready-line '{READY}'"
-    for script in [serve, f"milena format --data /kafka --cluster-id $(milena random-uuid) && {serve}"]:
+    listeners = "--set listeners=PLAINTEXT://:9092,CONTROLLER://localhost:9093"
+    for script in [serve, f"milena format --data /kafka --cluster-id $(milena random-uuid) --standalone {listeners} && {serve}"]:
         with Project(engine, {"broker": with_volumes("/kafka") | {"command": ["bash", "-c", script]}}) as project:
             project.up()
             stock_client.write_and_read(BROKER, "in the volume")

@@ -10,8 +10,9 @@ use milena_terminal::input::sources::{self, LocalSources};
 use rustix::fs::{Access, access};
 
 use super::messages::Warning;
-use super::volumes::SHARED_TOP;
 
+/// wurstmeister's volume, which is also the home of Debezium's image.
+pub const SHARED_TOP: &str = "/kafka";
 /// What the image has in `/kafka`, and so every new volume there: an empty directory and a link.
 pub const DEBEZIUMS_DATA: &str = "/kafka/data";
 pub const DEBEZIUMS_TOOLS: &str = "/kafka/bin";

@@ -11,12 +11,9 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use super::container::{DEBEZIUMS_DATA, DEBEZIUMS_TOOLS, Files};
+use super::container::{DEBEZIUMS_DATA, DEBEZIUMS_TOOLS, Files, SHARED_TOP};
 use super::messages::Warning;
 use super::settings::Settings;
-
-/// wurstmeister's volume, which is also the home of Debezium's image.
-pub const SHARED_TOP: &str = "/kafka";
 
 const OWN: &str = "/var/lib/kafka/data";
 /// Apache's and Confluent's directories. The first releases chose among these, in this order.
