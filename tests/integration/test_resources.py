@@ -84,10 +84,10 @@ def test_deleting_all_records_frees_their_space_and_keeps_their_producer() -> No
 @pytest.mark.skipif(not Path("/proc/self/io").exists(), reason="this system does not count a process's reads")
 @pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
 def test_a_start_skips_the_metadata_that_a_snapshot_covers(how: signal.Signals) -> None:
-    with Servers(programs.milena(), settings={"metadata.log.max.record.bytes.between.snapshots": 300_000}) as servers:
+    with Servers(programs.milena(), settings={"metadata.log.max.record.bytes.between.snapshots": 100_000}) as servers:
         node = Node(servers)
         node.create("t")
-        for turn in range(400):
+        for turn in range(100):
             node.alter(TOPIC, "t", {"leader.replication.throttled.replicas": f"{turn}:1{' ' * 30_000},0:1"})
         node.create("last")
         node.link.close()
