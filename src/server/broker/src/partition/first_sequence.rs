@@ -7,8 +7,6 @@
 use milena_log::producers::NewMarker;
 use milena_types::{ProducerEpoch, Sequence};
 
-use crate::partition::verifications::TransactionalBatch;
-
 /// What the batches of one producer that needed a verification say about its next one.
 pub(super) struct FirstSequence {
     /// The highest epoch of these batches.
@@ -21,20 +19,24 @@ pub(super) struct FirstSequence {
 }
 
 impl FirstSequence {
-    pub(super) fn new(batch: &TransactionalBatch, begins_at_zero: bool) -> FirstSequence {
+    pub(super) fn new(
+        epoch: ProducerEpoch,
+        sequence: Sequence,
+        begins_at_zero: bool,
+    ) -> FirstSequence {
         FirstSequence {
-            epoch: batch.epoch,
-            lowest: batch.first_sequence,
+            epoch,
+            lowest: sequence,
             begins_at_zero,
         }
     }
 
-    pub(super) fn note(&mut self, batch: &TransactionalBatch) {
-        if batch.epoch > self.epoch {
-            self.epoch = batch.epoch;
-            self.lowest = batch.first_sequence;
-        } else if batch.epoch == self.epoch {
-            self.lowest = self.lowest.min(batch.first_sequence);
+    pub(super) fn note(&mut self, epoch: ProducerEpoch, sequence: Sequence) {
+        if epoch > self.epoch {
+            self.epoch = epoch;
+            self.lowest = sequence;
+        } else if epoch == self.epoch {
+            self.lowest = self.lowest.min(sequence);
         }
     }
 

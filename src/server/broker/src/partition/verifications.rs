@@ -149,9 +149,11 @@ impl Verifications {
         }
 
         match self.first_sequences.get_mut(&batch.producer_id) {
-            Some((noted_in, first)) if *noted_in == leader_epoch => first.note(batch),
+            Some((noted_in, first)) if *noted_in == leader_epoch => {
+                first.note(batch.epoch, batch.first_sequence)
+            }
             _ => {
-                let first = FirstSequence::new(batch, begins_at_zero);
+                let first = FirstSequence::new(batch.epoch, batch.first_sequence, begins_at_zero);
                 self.first_sequences
                     .insert(batch.producer_id, (leader_epoch, first));
             }
