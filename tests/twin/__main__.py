@@ -50,6 +50,8 @@ def main() -> int:
                 print(result, flush=True)
             if result.fleeting:
                 print(f"not again: {result.fleeting}", flush=True)
+            if result.forgotten:
+                print(f"not if Kafka is killed too: {result.forgotten}\n    {result.reached()}", flush=True)
         _summarize(results)
 
         by_kind = {result.unlisted.kind(): result for result in results if result.unlisted}
@@ -143,6 +145,8 @@ def _summarize(results: list[Comparison]) -> None:
     fleeting = sum(result.fleeting is not None for result in results)
     print(f"{len(results)} histories, {compared} of their {steps} steps compared")
     print(f"{failed} differ in a way that is not listed; {fleeting} more did so only until they were repeated")
+    if forgotten := sum(result.forgotten is not None for result in results):
+        print(f"{forgotten} more did so only until Kafka was killed too")
 
 
 if __name__ == "__main__":

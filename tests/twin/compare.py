@@ -36,6 +36,8 @@ class Comparison:
     unlisted: Difference | None = None
     # A difference of an earlier attempt, which did not come again.
     fleeting: Difference | None = None
+    # A difference after a crash, which went away when Kafka was killed too.
+    forgotten: Difference | None = None
 
     def reached(self) -> History:
         return self.history.first(len(self.agreed) + 1)

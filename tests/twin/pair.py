@@ -56,7 +56,17 @@ class Pair:
     allowed: list[Known]
 
     def judge(self, history: History) -> Comparison:
-        return confirmed(lambda grace: self._compare(history, grace))
+        result = confirmed(lambda grace: self._compare(history, grace))
+        if not result.unlisted or all(step.name != "crash" for step in result.reached().steps):
+            return result
+
+        # The Kafka that went on may answer from what it has only in memory, such as the traces of refused requests.
+        steps = [Step("crash_both", {}) if step.name == "crash" else step for step in history.steps]
+        again = self._compare(History(history.theme, steps), GRACES[-1])
+        if not again.unlisted and len(again.agreed) > len(result.agreed):
+            result.forgotten = result.unlisted
+            result.unlisted = None
+        return result
 
     def shrink(self, found: Comparison) -> Comparison:
         assert found.unlisted

@@ -58,7 +58,8 @@ KAFKA_SETTINGS = {
     "group.streams.assignor.offload.enable": "false",
     "log.cleaner.dedupe.buffer.size": 4_000_000,
     "log.cleaner.backoff.ms": 86_400_000,
-    "broker.session.timeout.ms": LONG_MS,
+    # It must outlast a busy machine, but a killed Kafka waits this long for its own old session.
+    "broker.session.timeout.ms": 30_000,
 }
 
 

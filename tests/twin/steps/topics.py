@@ -161,9 +161,15 @@ def page(
 def crash(client: Client) -> None:
     """Only Milena is killed: what it loads must answer as the Kafka that went on."""
     if client.server.is_milena:
-        client.hang_up()
-        client.server.crash()
-        _await_logs(client, "a0 a1 a2 a3 b0 b1")
+        crash_both(client)
+
+
+@step
+def crash_both(client: Client) -> None:
+    """Never drawn, because Kafka takes long to start. It shows what Kafka has only in memory."""
+    client.hang_up()
+    client.server.crash()
+    _await_logs(client, "a0 a1 a2 a3 b0 b1")
 
 
 def alter(client: Client, kind: int, name: str, change: str, settings: list[str], dry: bool = False) -> None:
