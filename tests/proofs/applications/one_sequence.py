@@ -3,10 +3,11 @@
 import os
 
 from harness.waiting import until
-from proofs.growth.wire import crc32c
 from twin import codec
 from twin.link import Link, Request, errors, request
 from twin.schema import Message
+
+from proofs.growth.wire import crc32c
 
 LINKS = [Link(int(address.rsplit(":", 1)[1])) for address in os.environ["KAFKA_BOOTSTRAP_SERVERS"].split(",")]
 

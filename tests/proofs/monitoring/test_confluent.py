@@ -6,10 +6,13 @@ JMX_MONITORING_STACKS names a clone of github.com/confluentinc/jmx-monitoring-st
 
 import re
 
+import pytest
 from harness.lab import Lab
 
 from proofs.monitoring import staged, under_load, with_faults
 from proofs.monitoring.dashboards import Verdicts
+
+pytestmark = [pytest.mark.section("confluent-monitoring"), pytest.mark.manual]
 
 # What a node does not have, or does not measure. The manual lists them.
 ABSENT = re.compile("requestqueuesize|minfetchrate|acceptorblocked|numgroupsdead|messageconversions|controlplane")
