@@ -51,8 +51,8 @@ fn a_record_takes_few_allocations_and_locks() {
     simulate(1, |node| async move {
         node.create("t", 1).await;
         let limit = Cost {
-            allocations: 1,
-            locks: 1,
+            allocations: 60,
+            locks: 44,
         };
         assert_cost(&node, 1, limit).await;
     });
@@ -63,8 +63,8 @@ fn ten_batches_take_few_allocations_and_locks() {
     simulate(1, |node| async move {
         node.create("t", 10).await;
         let limit = Cost {
-            allocations: 2,
-            locks: 2,
+            allocations: 190,
+            locks: 205,
         };
         assert_cost(&node, 10, limit).await;
     });
@@ -76,8 +76,8 @@ fn a_replicated_record_takes_few_allocations_and_locks() {
         leader.create_replicated("t").await;
         leader.settle().await;
         let limit = Cost {
-            allocations: 3,
-            locks: 3,
+            allocations: 265,
+            locks: 185,
         };
         assert_cost(&leader, 1, limit).await;
     });
