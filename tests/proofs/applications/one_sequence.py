@@ -13,10 +13,11 @@ LINKS = [Link(int(address.rsplit(":", 1)[1])) for address in os.environ["KAFKA_B
 
 
 def ask(sent: Request) -> Message:
-    def accepted() -> list[Message]:
-        return [reply for link in LINKS if not errors(reply := link.exchange(sent))]
+    def accepted() -> Message | None:
+        replies = (link.exchange(sent) for link in LINKS)
+        return next((reply for reply in replies if not errors(reply)), None)
 
-    return until(f"a broker accepts {sent.api}", accepted)[0]
+    return until(f"a broker accepts {sent.api}", accepted)
 
 
 def batch(producer: int, value: bytes) -> bytes:

@@ -176,7 +176,7 @@ function layout(room) {
     track(l, 64, C.faint, 'tick', i => node(i) === n && layer(i) === 'log' && ['info', 'debug'].includes(kind(i)), 'log');
     track(l, 64, C.amber, 'dot', i => node(i) === n && layer(i) === 'log' && ['warn', 'error'].includes(kind(i)), 'log');
     const dead = at('kill', 'power-loss', 'died', 'crash', 'exit', 'abandoned');
-    track(l, 26, C.red, 'cross', i => dead(i) || (story(i) && node(i) === n && /^disk-(fault|stall|rot|size|new)/.test(kind(i))), 'story');
+    track(l, 26, C.red, 'cross', i => dead(i) || (story(i) && node(i) === n && /^disk-(fault|stall|rot|size|new)/.test(kind(i)) && !D.d[i].endsWith('None')), 'story');
   }
   // the replicas of a partition are together, and internal topics come last
   const internal = p => p.name.startsWith('__');
