@@ -66,7 +66,7 @@ impl Partition {
         self.verifications
             .with(|all| {
                 let verification = all.begin(batch, leader_epoch, now)?;
-                all.note_sequence(batch, begins_at_zero, leader_epoch);
+                all.note_sequence(batch, begins_at_zero, leader_epoch, now);
                 Ok(Some(verification))
             })
             .await

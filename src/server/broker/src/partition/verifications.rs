@@ -59,13 +59,21 @@ struct Pending {
     until: Instant,
 }
 
+struct NotedSequence {
+    first: FirstSequence,
+    /// It holds only in this epoch, since another leader may append the awaited batch.
+    leader_epoch: LeaderEpoch,
+    until: Instant,
+}
+
 /// The verifications of a partition. They begin, and markers end them, only while its log is locked
 /// for writing.
 #[derive(Default)]
 pub(crate) struct Verifications {
     pending: BTreeMap<(ProducerId, ProducerEpoch), Pending>,
-    /// Each holds only in its leader epoch, since another leader may append the awaited batch.
-    first_sequences: BTreeMap<ProducerId, (LeaderEpoch, FirstSequence)>,
+    first_sequences: BTreeMap<ProducerId, NotedSequence>,
+    /// When the expired ones of `first_sequences` are removed next.
+    sweep_at: Option<Instant>,
     next: u64,
 }
 
@@ -142,20 +150,31 @@ impl Verifications {
         batch: &TransactionalBatch,
         begins_at_zero: bool,
         leader_epoch: LeaderEpoch,
+        now: Instant,
     ) {
+        let until = now.after(RETENTION);
+        if self.sweep_at.is_none_or(|due| due <= now) {
+            self.first_sequences.retain(|_, noted| noted.until > now);
+            self.sweep_at = Some(until);
+        }
         if self.first_sequences.len() > PENDING_MAX {
             self.first_sequences
                 .retain(|id, _| has_producer(&self.pending, *id));
         }
 
         match self.first_sequences.get_mut(&batch.producer_id) {
-            Some((noted_in, first)) if *noted_in == leader_epoch => {
-                first.note(batch.epoch, batch.first_sequence)
+            Some(noted) if noted.leader_epoch == leader_epoch && noted.until > now => {
+                noted.first.note(batch.epoch, batch.first_sequence);
+                noted.until = until;
             }
             _ => {
                 let first = FirstSequence::new(batch.epoch, batch.first_sequence, begins_at_zero);
-                self.first_sequences
-                    .insert(batch.producer_id, (leader_epoch, first));
+                let noted = NotedSequence {
+                    first,
+                    leader_epoch,
+                    until,
+                };
+                self.first_sequences.insert(batch.producer_id, noted);
             }
         }
     }
@@ -167,8 +186,8 @@ impl Verifications {
         is_known: bool,
         leader_epoch: LeaderEpoch,
     ) -> Option<Sequence> {
-        let (noted_in, first) = self.first_sequences.get(&id)?;
-        (*noted_in == leader_epoch).then(|| first.highest_allowed(is_known))
+        let noted = self.first_sequences.get(&id)?;
+        (noted.leader_epoch == leader_epoch).then(|| noted.first.highest_allowed(is_known))
     }
 
     /// Checks whether `verification` permits to append `batch` in `leader_epoch`.
@@ -249,8 +268,8 @@ impl Verifications {
             self.pending.remove(&(new.producer_id, new.epoch));
         }
 
-        let first = self.first_sequences.get(&new.producer_id);
-        if first.is_some_and(|(_, first)| !first.follows(new)) {
+        let noted = self.first_sequences.get(&new.producer_id);
+        if noted.is_some_and(|noted| !noted.first.follows(new)) {
             self.first_sequences.remove(&new.producer_id);
         }
     }
@@ -358,7 +377,7 @@ mod tests {
         let mut all = Verifications::default();
         let id = ProducerId(1);
         for (epoch, sequence, highest) in [(1, 5, 5), (1, 3, 3), (1, 4, 3), (0, 0, 3), (2, 7, 7)] {
-            all.note_sequence(&batch(1, epoch, sequence), false, EPOCH);
+            all.note_sequence(&batch(1, epoch, sequence), false, EPOCH, NOW);
             assert_eq!(
                 all.highest_sequence(id, false, EPOCH),
                 Some(Sequence(highest))
@@ -367,8 +386,20 @@ mod tests {
         assert_eq!(all.highest_sequence(id, false, LeaderEpoch(6)), None);
 
         all.end(&batch(1, 2, 7));
-        all.note_sequence(&batch(1, 3, 5), true, EPOCH);
+        all.note_sequence(&batch(1, 3, 5), true, EPOCH, NOW);
         assert_eq!(all.highest_sequence(id, false, EPOCH), Some(Sequence(0)));
+    }
+
+    #[test]
+    fn a_refused_batch_is_not_awaited_for_ever() {
+        let mut all = Verifications::default();
+        all.note_sequence(&batch(1, 0, 3), false, EPOCH, NOW);
+        all.note_sequence(&batch(2, 0, 3), false, EPOCH, NOW);
+
+        all.note_sequence(&batch(1, 0, 10), false, EPOCH, NOW.after(RETENTION));
+        let highest = |id| all.highest_sequence(ProducerId(id), false, EPOCH);
+        assert_eq!(highest(1), Some(Sequence(10)));
+        assert_eq!(highest(2), None);
     }
 
     #[test]
@@ -400,7 +431,7 @@ mod tests {
         assert_eq!(all.count(NOW), 0);
 
         let made_up = all.begin(&first, EPOCH, NOW).unwrap();
-        all.note_sequence(&first, true, EPOCH);
+        all.note_sequence(&first, true, EPOCH, NOW);
         all.note_answer(&made_up, ErrorCode::InvalidProducerIdMapping);
         assert!(all.first_sequences.is_empty());
 
