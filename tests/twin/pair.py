@@ -1,5 +1,6 @@
 """Two live servers: confirms their differences, and shrinks the histories that show them."""
 
+import re
 from collections.abc import Callable
 from contextlib import closing
 from dataclasses import dataclass
@@ -15,6 +16,8 @@ from .servers import Server
 GRACES = (0.002, 0.015, 0.06, 0.06, 0.06, 0.06)
 FAILURES_THAT_CONFIRM = 3
 HISTORIES_PER_FLEETING_DIFFERENCE = 20
+# What refused requests leave only in memory: the sequence of a batch, and the group of a commit.
+TRACE_OF_REFUSAL = re.compile(r"Produce.*ErrorCode:.* (kafka|milena) 45|^crash state.Classic.*: kafka 0, milena 69")
 
 
 def confirmed(attempt: Callable[[float], Comparison]) -> Comparison:
@@ -57,10 +60,10 @@ class Pair:
 
     def judge(self, history: History) -> Comparison:
         result = confirmed(lambda grace: self._compare(history, grace))
-        if not result.unlisted or all(step.name != "crash" for step in result.reached().steps):
+        has_crashed = any(step.name == "crash" for step in result.reached().steps)
+        if not (result.unlisted and has_crashed and TRACE_OF_REFUSAL.search(str(result.unlisted))):
             return result
 
-        # The Kafka that went on may answer from what it has only in memory, such as the traces of refused requests.
         steps = [Step("crash_both", {}) if step.name == "crash" else step for step in history.steps]
         again = self._compare(History(history.theme, steps), GRACES[-1])
         if not again.unlisted and len(again.agreed) > len(result.agreed):

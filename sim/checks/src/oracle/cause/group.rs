@@ -203,7 +203,11 @@ impl GroupCauses {
                 ))
             }
             // As in Kafka, a static member whose join causes a downgrade may get no generation.
-            (IllegalGeneration, _) if request.epoch == 0 && !has_one_protocol => Option::None,
+            (IllegalGeneration, _)
+                if request.epoch == 0 && request.instance.is_some() && !has_one_protocol =>
+            {
+                Option::None
+            }
             (IllegalGeneration | FencedMemberEpoch | StaleMemberEpoch, _) => {
                 let id = present?;
                 let epoch = request.epoch;
