@@ -90,7 +90,8 @@ impl Default for Limits {
 /// only one. Replies need no claim, so a node can always answer.
 ///
 /// One user may claim the whole budget, and all users together a quarter more. A claim waits in the
-/// queue of its user first. So a user whose uploads stall holds up only itself.
+/// queue of its user first. So others go on beside a user whose uploads stall, until one of them
+/// claims more than that quarter: all later claims then wait behind it.
 ///
 /// Not counted are the read buffer of each connection, which has at most 64 KiB, and the slices of
 /// small frames that handlers keep.
