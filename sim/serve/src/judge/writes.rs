@@ -143,7 +143,7 @@ fn mistaken_for<'e>(
     }
 
     let mut others = lives.get(&content_of(stored))?.attempts.iter().copied();
-    others.find(|other| other.event.place == log.place && other.write.sequence == Some(sequence))
+    others.rfind(|other| other.event.place == log.place && other.write.sequence == Some(sequence))
 }
 
 /// What became of the `last` attempt. It makes up for any earlier one that was lost.

@@ -264,6 +264,11 @@ impl Round {
             if write.is_some_and(|write| write.answer.is_refused()) && !stored.contains(&sent.item)
             {
                 refused.insert(&sent.item);
+            } else if write
+                .is_some_and(|write| write.answer.is_accepted() && !write.is_transactional)
+            {
+                // The retry was acknowledged, so the refusal is not why the record is missing.
+                refused.remove(&sent.item);
             }
         }
 
