@@ -89,7 +89,7 @@ const REASONS: &[(&str, &str)] = &[
     (
         "A gap: no workload uses this feature.",
         "confluent.* errors.deadletterqueue.auto.create.topics.enable \
-         milena.allow.listener.fallback milena.audit.log",
+         milena.allow.listener.fallback milena.audit.log milena.extra.*",
     ),
     (
         "A gap: HTTP services run with fixed settings.",

@@ -7,7 +7,7 @@
 )]
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use milena_runtime::sync::{OwnedSemaphorePermit, Semaphore};
@@ -89,9 +89,8 @@ impl Default for Limits {
 /// ones cannot starve a large one. A frame larger than the budget gets all of it, and is then the
 /// only one. Replies need no claim, so a node can always answer.
 ///
-/// One user may claim the whole budget, and all users together a quarter more. A claim waits in the
-/// queue of its user first. So others go on beside a user whose uploads stall, until one of them
-/// claims more than that quarter: all later claims then wait behind it.
+/// One user may claim the whole budget, and all users together one largest frame more. A claim waits
+/// in the queue of its user first. So any frame of another user fits beside uploads that stall.
 ///
 /// Not counted are the read buffer of each connection, which has at most 64 KiB, and the slices of
 /// small frames that handlers keep.
@@ -101,8 +100,16 @@ pub struct RequestMemory {
     permits: Arc<Semaphore>,
     /// What all users may still claim.
     node_permits: Arc<Semaphore>,
-    users: Arc<Mutex<BTreeMap<Principal, Arc<Semaphore>>>>,
-    total_kib: u32,
+    users: Arc<Mutex<Users>>,
+    /// The largest claim.
+    frame_kib: u32,
+}
+
+/// The size of the budget, and what each user may still claim of it.
+#[derive(Debug)]
+struct Users {
+    total_kib: usize,
+    permits: BTreeMap<Principal, Arc<Semaphore>>,
 }
 
 /// A claim on the budget. Dropping it releases the memory.
@@ -120,42 +127,63 @@ impl RequestMemory {
 
     /// A budget of `bytes`, counted in units of 1 KiB, at least one.
     pub fn new(bytes: u64) -> RequestMemory {
-        let total_kib = u32::try_from(bytes.div_ceil(1024))
-            .unwrap_or(u32::MAX)
-            .max(1);
+        RequestMemory::for_frames(bytes, bytes)
+    }
+
+    /// A budget of `bytes` for frames of up to `frame_bytes`.
+    pub fn for_frames(bytes: u64, frame_bytes: u64) -> RequestMemory {
+        let total_kib = to_kib(bytes) as usize;
+        let frame_kib = to_kib(frame_bytes.min(bytes));
         RequestMemory {
-            permits: Arc::new(Semaphore::new(total_kib as usize)),
-            node_permits: Arc::new(Semaphore::new(total_kib as usize + spare_kib(total_kib))),
-            users: Arc::default(),
-            total_kib,
+            permits: Arc::new(Semaphore::new(total_kib)),
+            node_permits: Arc::new(Semaphore::new(total_kib + frame_kib as usize)),
+            users: Arc::new(Mutex::new(Users {
+                total_kib,
+                permits: BTreeMap::new(),
+            })),
+            frame_kib,
         }
     }
 
     /// The same budget, for the claims of `user`.
     pub(crate) fn for_user(&self, user: &Principal) -> RequestMemory {
-        let mut users = self.users.lock().expect("no holder panics");
-        if !users.contains_key(user) {
+        let mut users = self.users();
+        if !users.permits.contains_key(user) {
             // Forget the users that have neither a connection nor a claim.
-            users.retain(|_, permits| Arc::strong_count(permits) > 1);
-            let permits = Semaphore::new(self.total_kib as usize);
-            users.insert(user.clone(), Arc::new(permits));
+            users
+                .permits
+                .retain(|_, permits| Arc::strong_count(permits) > 1);
+            let permits = Semaphore::new(users.total_kib);
+            users.permits.insert(user.clone(), Arc::new(permits));
         }
 
         RequestMemory {
-            permits: users[user].clone(),
+            permits: users.permits[user].clone(),
             ..self.clone()
+        }
+    }
+
+    /// Raises the budget of all users to `bytes`. It never shrinks, since claims cannot be taken back.
+    pub fn raise_to(&self, bytes: u64) {
+        let mut users = self.users();
+        let more = (to_kib(bytes) as usize).saturating_sub(users.total_kib);
+        users.total_kib += more;
+
+        self.node_permits.add_permits(more);
+        for permits in users.permits.values() {
+            permits.add_permits(more);
         }
     }
 
     /// The whole budget in bytes.
     pub fn total_bytes(&self) -> u64 {
-        u64::from(self.total_kib) * 1024
+        self.users().total_kib as u64 * 1024
     }
 
     /// The free memory in bytes.
     pub fn free_bytes(&self) -> u64 {
         let available = self.node_permits.available_permits();
-        available.saturating_sub(spare_kib(self.total_kib)) as u64 * 1024
+        available.saturating_sub(self.frame_kib as usize) as u64 * 1024
     }
 
     /// Claims `bytes` if they are free and no other claim is waiting.
@@ -181,15 +209,18 @@ impl RequestMemory {
     }
 
     fn kib(&self, bytes: usize) -> u32 {
-        u32::try_from(bytes.div_ceil(1024))
-            .unwrap_or(u32::MAX)
-            .min(self.total_kib)
+        to_kib(bytes as u64).min(self.frame_kib)
+    }
+
+    fn users(&self) -> MutexGuard<'_, Users> {
+        self.users.lock().expect("no holder panics")
     }
 }
 
-/// What is left for other users while one has claimed a whole budget of `total_kib`.
-fn spare_kib(total_kib: u32) -> usize {
-    total_kib as usize / 4
+fn to_kib(bytes: u64) -> u32 {
+    u32::try_from(bytes.div_ceil(1024))
+        .unwrap_or(u32::MAX)
+        .max(1)
 }
 
 #[cfg(test)]

@@ -184,18 +184,9 @@ impl Request {
     /// take the room of all others.
     #[must_use]
     pub fn sent_by(self, user: &str) -> Request {
-        match self {
-            Request::JoinGroup { .. }
-            | Request::ConsumerHeartbeat { .. }
-            | Request::ShareHeartbeat { .. }
-            | Request::StreamsHeartbeat { .. }
-            | Request::OffsetCommit { .. }
-            | Request::TransactionalCommit { .. }
-            | Request::AlterShareOffsets(_) => Request::FromUser {
-                user: Str::copy_from(user),
-                request: Box::new(self),
-            },
-            _ => self,
+        Request::FromUser {
+            user: Str::copy_from(user),
+            request: Box::new(self),
         }
     }
 
@@ -203,6 +194,7 @@ impl Request {
     /// sends no request that fails here. `sessions` are the allowed timeouts of classic members.
     pub fn check(&self, sessions: RangeInclusive<Duration>) -> Result<(), ErrorCode> {
         match self {
+            Request::FromUser { request, .. } => request.check(sessions),
             Request::JoinGroup { request, .. } => check_join(request, sessions),
             Request::SyncGroup(request) => check_group_id(&request.group_id),
             Request::Heartbeat(request) => check_group_id(&request.group_id),

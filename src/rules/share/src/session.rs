@@ -94,6 +94,11 @@ impl<C: Ord + Clone> Sessions<C> {
         }
     }
 
+    /// Changes the limit of sessions. Those that are open stay.
+    pub fn resize(&mut self, sessions_max: usize) {
+        self.slots.set_limit(sessions_max);
+    }
+
     /// Accepts a ShareFetch with `epoch`. After one with [`FINAL_EPOCH`], the caller applies the
     /// acknowledgements and calls [`Sessions::close`].
     pub fn fetch(

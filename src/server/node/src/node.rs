@@ -283,6 +283,7 @@ impl Node {
                 )
             }),
             quotas,
+            memory: shared.memory.clone(),
             credentials,
             security: self.security.clone(),
         };
@@ -598,7 +599,10 @@ async fn shared_limits(
 fn limits(config: &ServerConfig, lane: Lane, quotas: ConnectionQuotas) -> Limits {
     Limits {
         max_frame_bytes: config.socket_request_max_bytes,
-        memory: RequestMemory::new(config.queued_max_request_bytes as u64),
+        memory: RequestMemory::for_frames(
+            config.queued_max_request_bytes as u64,
+            config.socket_request_max_bytes as u64,
+        ),
         quotas: Some(quotas),
         idle: config.connections_max_idle.unwrap_or(Duration::MAX),
         lane,

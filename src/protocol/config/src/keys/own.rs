@@ -75,6 +75,10 @@ pub(super) static KEYS: &[Key] = &[
     ),
     key("milena.console.base.path", Kind::Text, Null, Any)
         .supported("The path under which the console answers behind a proxy, such as /kafka."),
+    key("milena.extra.request.bytes", Kind::Long, Text("0"), AtLeast(0))
+        .supported("Is added to queued.max.request.bytes. A lower value applies after a restart."),
+    key("milena.extra.share.sessions", Kind::Int, Text("0"), AtLeast(0))
+        .supported("Is added to group.share.max.share.sessions."),
     key("milena.group.coordinator.max.bytes", Kind::Int, Text("33554432"), AtLeast(1)).supported(
         "The budget for the groups of one partition of __consumer_offsets: 512 bytes and the id for \
          each group. Above it, users that have their share get no new groups.",

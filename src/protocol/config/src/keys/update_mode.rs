@@ -41,6 +41,8 @@ pub(super) const CLUSTER_WIDE: &[&str] = &[
     "max.connections.per.ip",
     "max.connections.per.ip.overrides",
     "metric.reporters",
+    "milena.extra.request.bytes",
+    "milena.extra.share.sessions",
     "milena.group.coordinator.max.bytes",
     "milena.healing.absence.ms",
     "milena.healing.bytes.per.second",

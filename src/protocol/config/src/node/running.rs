@@ -24,6 +24,10 @@ pub struct RunningConfig {
     pub producer_id_expiration_ms: i64,
     /// `milena.producer.state.max.entries`.
     pub producer_entries_max: usize,
+    /// `milena.extra.request.bytes`.
+    pub extra_request_bytes: u64,
+    /// `milena.extra.share.sessions`.
+    pub extra_share_sessions: usize,
     /// `milena.group.coordinator.max.bytes`.
     pub group_bytes_max: usize,
     /// `transaction.partition.verification.enable`.
@@ -48,6 +52,8 @@ impl RunningConfig {
             replica_fetchers: fetchers.max(1),
             producer_id_expiration_ms: long(&settings, "producer.id.expiration.ms"),
             producer_entries_max: long(&settings, "milena.producer.state.max.entries") as usize,
+            extra_request_bytes: long(&settings, "milena.extra.request.bytes") as u64,
+            extra_share_sessions: long(&settings, "milena.extra.share.sessions") as usize,
             group_bytes_max: long(&settings, "milena.group.coordinator.max.bytes") as usize,
             verifies_transactions: flag(&settings, "transaction.partition.verification.enable"),
             dead_letters: DeadLetterConfig::new(&settings),

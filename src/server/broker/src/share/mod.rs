@@ -37,6 +37,8 @@ use metrics::ShareCounters;
 pub(crate) struct Shares {
     /// Never lock a delivery while this is locked: a fetch locks them in the other order.
     registry: Shared<Registry>,
+    /// `group.share.max.share.sessions`.
+    sessions_max: usize,
     runtime: Runtime,
     metadata: MetadataView,
     off_lane: OffLane,
@@ -88,6 +90,7 @@ impl Shares {
 
         Arc::new(Shares {
             registry: services.runtime.shared(registry),
+            sessions_max,
             runtime: services.runtime.clone(),
             metadata: services.metadata.clone(),
             off_lane: services.off_lane.clone(),
@@ -106,10 +109,12 @@ impl Shares {
         connection: &ConnectionInfo,
         mut changes: FetchChanges,
     ) -> Result<(Session, Vec<TopicIdPartition>), ErrorCode> {
+        let extra = self.metadata.snapshot().await.config.extra_share_sessions;
         changes.user = Str::copy_from(connection.identity.principal.as_str());
         let connection = ConnectionKey::of(connection);
         self.registry
             .with(|Registry { sessions, .. }| {
+                sessions.resize(self.sessions_max + extra);
                 let serial = sessions.fetch(&key, epoch, connection, changes)?;
                 let partitions = sessions.partitions(&key);
                 Ok((Session { key, serial }, partitions))

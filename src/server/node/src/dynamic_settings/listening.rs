@@ -11,7 +11,9 @@ use milena_config::{
 };
 use milena_metadata::dynamic;
 use milena_probe::sometimes;
-use milena_rpc::{ConnectionQuotas, ListenerLimits, ListenerMetrics, Server, ServerControl};
+use milena_rpc::{
+    ConnectionQuotas, ListenerLimits, ListenerMetrics, RequestMemory, Server, ServerControl,
+};
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Lane, Runtime, Shared, Task};
 use milena_security::sasl::Credentials;
@@ -42,6 +44,7 @@ type Serve = dyn Fn(&ServerConfig, &NodeSecurity, BoundListener) -> Vec<Server> 
 pub(crate) struct Serving {
     pub(crate) serve: Box<Serve>,
     pub(crate) quotas: ConnectionQuotas,
+    pub(crate) memory: RequestMemory,
     pub(crate) credentials: Arc<dyn Credentials>,
     pub(crate) security: NodeSecurity,
 }
@@ -124,6 +127,7 @@ impl Listening {
             tracing::error!("a listener keeps the settings of the properties: {problem}");
         }
         self.limit(&mut state, &snapshot.config.connections).await;
+        self.raise_memory(&state.serving, &snapshot.config);
 
         let mut servers = Vec::new();
         for bound in bound {
@@ -139,6 +143,11 @@ impl Listening {
         state.following = Some(self.follow(broker, &snapshot.config));
         *locked = Some(state);
         Ok(servers)
+    }
+
+    fn raise_memory(&self, serving: &Serving, config: &RunningConfig) {
+        let bytes = self.file.queued_max_request_bytes as u64 + config.extra_request_bytes;
+        serving.memory.raise_to(bytes);
     }
 
     fn add_metrics(&self, server: Option<&Server>) {
@@ -182,6 +191,7 @@ impl Listening {
             tracing::error!("the earlier settings of a listener stay in use: {problem}");
         }
         self.limit(state, &snapshot.config.connections).await;
+        self.raise_memory(&state.serving, &snapshot.config);
         self.open_added(state).await;
     }
 

@@ -14,7 +14,7 @@ use milena_wire::messages::alter_share_group_offsets_response::{
     AlterShareGroupOffsetsResponseTopic,
 };
 
-use super::{ask, check_share_group, denial_message, refusal};
+use super::{ask, check_share_group, denial_message, refusal, user};
 use crate::broker::Broker;
 use crate::handler::undecodable;
 
@@ -46,6 +46,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
     let ticket = request.ticket();
     let alter = GroupRequest::AlterShareOffsets(body);
+    let alter = alter.sent_by(user(&request));
     let answer = ask(broker, access, Operation::Read, &group, alter).await;
     Box::pin(async move {
         let mut response = match answer.await {

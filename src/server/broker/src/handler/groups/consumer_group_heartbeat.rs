@@ -10,7 +10,7 @@ use milena_wire::Str;
 use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use milena_wire::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
 
-use super::{ask, caller, check_topics, is_enabled, refusal};
+use super::{ask, caller, check_topics, is_enabled, refusal, user};
 use crate::broker::Broker;
 use crate::handler::undecodable;
 
@@ -51,6 +51,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         request: body,
     };
 
+    let heartbeat = heartbeat.sent_by(user(&request));
     let answer = ask(broker, access, Operation::Read, &group, heartbeat).await;
     Box::pin(async move {
         let response = match answer.await {

@@ -10,7 +10,7 @@ use milena_wire::Str;
 use milena_wire::messages::join_group_request::JoinGroupRequest;
 use milena_wire::messages::join_group_response::JoinGroupResponse;
 
-use super::{ask, caller, refusal};
+use super::{ask, caller, refusal, user};
 use crate::broker::Broker;
 use crate::handler::undecodable;
 
@@ -32,6 +32,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         entropy: broker.runtime.entropy.random(),
         request: body,
     };
+    let join = join.sent_by(user(&request));
     let answer = ask(broker, access, Operation::Read, &group, join).await;
 
     Box::pin(async move {

@@ -90,20 +90,15 @@ async fn ask(
         .and_then(|()| request.check(config.min_session_timeout..=config.max_session_timeout));
 
     let sent = match checked {
-        Ok(()) => Ok(coordinators
-            .ask(&snapshot, group, with_user(request, access))
-            .await),
+        Ok(()) => Ok(coordinators.ask(&snapshot, group, request).await),
         Err(code) => Err(code),
     };
     async move { sent?.await }
 }
 
-/// Adds the sender to `request`. Without an authorizer, users are not protected from each other.
-fn with_user(request: Request, access: &Access) -> Request {
-    match access.caller() {
-        Some(caller) => request.sent_by(caller.principal.as_str()),
-        None => request,
-    }
+/// The user that sent `request`.
+fn user(request: &milena_rpc::Request) -> &str {
+    request.connection.identity.principal.as_str()
 }
 
 /// Each of `group_ids` once, in their order.

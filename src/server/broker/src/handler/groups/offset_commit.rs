@@ -15,7 +15,7 @@ use milena_wire::messages::offset_commit_response::{
     OffsetCommitResponse, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
 
-use super::{ask, refusal};
+use super::{ask, refusal, user};
 use crate::broker::Broker;
 use crate::handler::undecodable;
 use crate::snapshot::Snapshot;
@@ -51,6 +51,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         version,
         request: body,
     };
+    let commit = commit.sent_by(user(&request));
     let answer = ask(broker, access, Operation::Read, &group, commit).await;
 
     Box::pin(async move {

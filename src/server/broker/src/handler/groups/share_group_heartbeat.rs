@@ -8,7 +8,7 @@ use milena_security::acl::{Access, Operation};
 use milena_wire::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest;
 use milena_wire::messages::share_group_heartbeat_response::ShareGroupHeartbeatResponse;
 
-use super::{ask, caller, check_share_group, check_topics, refusal};
+use super::{ask, caller, check_share_group, check_topics, refusal, user};
 use crate::broker::Broker;
 use crate::handler::undecodable;
 
@@ -38,6 +38,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         request: body,
     };
 
+    let heartbeat = heartbeat.sent_by(user(&request));
     let answer = ask(broker, access, Operation::Read, &group, heartbeat).await;
     Box::pin(async move {
         let response = match answer.await {

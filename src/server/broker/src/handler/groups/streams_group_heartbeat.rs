@@ -12,7 +12,7 @@ use milena_wire::Str;
 use milena_wire::messages::streams_group_heartbeat_request::StreamsGroupHeartbeatRequest;
 use milena_wire::messages::streams_group_heartbeat_response::StreamsGroupHeartbeatResponse;
 
-use super::{ask, caller, check_topics, is_enabled, refusal};
+use super::{ask, caller, check_topics, is_enabled, refusal, user};
 use crate::broker::Broker;
 use crate::controller::client::requester;
 use crate::handler::{check_creation, undecodable};
@@ -48,6 +48,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         request: Box::new(body),
     };
 
+    let heartbeat = heartbeat.sent_by(user(&request));
     let answer = ask(broker, access, Operation::Read, &group, heartbeat).await;
     let access = access.clone();
     let requester = requester(&request);

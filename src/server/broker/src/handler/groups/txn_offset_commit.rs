@@ -22,7 +22,7 @@ use milena_wire::messages::txn_offset_commit_response::{
 };
 
 use super::offset_commit::{ResponseBuilder, TopicPartitions, all_refused, resolve};
-use super::with_user;
+use super::user;
 use crate::broker::Broker;
 use crate::coordinators::GroupAnswer;
 use crate::coordinators::topic_coordinators::partition_of;
@@ -75,7 +75,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     }
 
     // The connection's next request waits for this, so that an EndTxn cannot overtake the offsets.
-    let sent = verify_and_send(broker, access, &snapshot, &body, commit, version).await;
+    let sent = verify_and_send(broker, user(&request), &snapshot, &body, commit, version).await;
     Box::pin(async move {
         let answer = match sent {
             Ok(sent) => sent.await,
@@ -103,7 +103,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 /// Verifies the transaction, and passes `commit` to the group coordinator.
 async fn verify_and_send(
     broker: &Broker,
-    access: &Access,
+    user: &str,
     snapshot: &Snapshot,
     body: &TxnOffsetCommitRequest,
     commit: OffsetCommitRequest,
@@ -152,7 +152,7 @@ async fn verify_and_send(
         transaction,
         request: commit,
     };
-    let request = with_user(request, access);
+    let request = request.sent_by(user);
 
     // the marker of the transaction is sent to the coordinator under the same lock
     match partition.with_verified(&verification, || coordinator.call(request)) {
