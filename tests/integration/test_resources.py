@@ -129,9 +129,8 @@ def shared() -> Iterator[SharedNode]:
         "offsets.topic.num.partitions": 1,
         "sasl.enabled.mechanisms": "PLAIN",
         "listener.name.users.plain.sasl.jaas.config": "PlainLoginModule required user_hoarder=secret user_shop=secret;",
-        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        "super.users": "User:ANONYMOUS",
-        "allow.everyone.if.no.acl.found": "true",
+        "queued.max.request.bytes": 2 * MIB,
+        "socket.request.max.bytes": 2 * MIB,
         GROUP_BUDGET: 10_000,
         "milena.producer.state.max.entries": 100,
         "group.share.max.share.sessions": 10,
@@ -163,6 +162,9 @@ def test_the_share_sessions_of_one_user_leave_room_for_another(shared: SharedNod
     shared.log_in("shop")
     assert [shared.open_share_session(member) for member in (11, 12)] == [set(), {SHARE_SESSION_LIMIT_REACHED}]
 
+    shared.alter(BROKER, "", {"milena.extra.share.sessions": 2})
+    until_equal("the limit has grown", lambda: shared.open_share_session(12), set())
+
 
 def test_the_producers_of_one_user_do_not_slow_another(shared: SharedNode) -> None:
     ids = itertools.count()
@@ -174,10 +176,14 @@ def test_the_producers_of_one_user_do_not_slow_another(shared: SharedNode) -> No
 
 
 def test_the_stalled_uploads_of_one_user_do_not_hold_up_another(shared: SharedNode) -> None:
-    """A node gives up two of these every 30 seconds."""
+    """A node gives up one of these every 30 seconds."""
     for _ in range(30):
         shared.log_in("hoarder")
-        shared.link.socket.sendall((100 * MIB).to_bytes(4, "big") + bytes(100))
+        shared.link.socket.sendall((2 * MIB).to_bytes(4, "big") + bytes(100))
 
     shared.log_in("shop")
+    assert not shared.produce("t", batch("k", size=600_000))
+
+    shared.alter(BROKER, "", {"milena.extra.request.bytes": 60 * MIB})
+    shared.log_in("hoarder")
     assert not shared.produce("t", batch("k", size=10_000))
