@@ -131,8 +131,8 @@ guarantees! {
     "X8" runs "A group that commits its offsets in transactions processes every record exactly \
                once",
     "X9" runs "Records of one producer are in the order of sending, where Kafka promises it",
-    "X10" runs "Late or repeated requests never double a record, leave a transaction open or get a \
-                producer refused without a cause. With version 1 they can change the next \
+    "X10" runs "Late or repeated requests never duplicate a record, leave a transaction open or get \
+                a producer refused without a cause. With version 1 they can change the next \
                 transaction in the same epoch",
     "E6" runs "A run has none of the anomalies that Jepsen searches in Kafka",
     "K1" runs "A schema id, and a version of a subject, never stand for two schemas",

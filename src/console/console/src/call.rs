@@ -22,8 +22,9 @@ pub struct Settings {
     pub allows_changes: bool,
     /// The Schema Registry, with which records are decoded.
     pub registry: Option<Url>,
-    /// The user of the brokers to whom the login in `registry` belongs. The password counts too:
-    /// with another SASL mechanism, someone else may have the same name.
+    /// The Kafka user who may use the login in the `registry` URL. Other Kafka users send their own
+    /// credentials to the registry. The password must match as well as the name, because another
+    /// SASL mechanism may have a different user of that name.
     pub registry_owner: Option<Credentials>,
     /// A Connect worker.
     pub connect: Option<Url>,
@@ -38,7 +39,7 @@ pub struct Settings {
 /// What all requests share.
 pub struct Context {
     pub settings: Settings,
-    /// It has the console's own login, which may allow more than the user's.
+    /// The client with the console's own login, which may allow more than the user's.
     pub client: Client,
     /// Whether that login may do more than an anonymous client.
     pub is_protected: bool,
@@ -47,7 +48,8 @@ pub struct Context {
     pub sampler: Sampler,
     /// Limits the requests that read records at the same time, and so their memory.
     pub scans: Semaphore,
-    /// Lets one request at a time send dead letters back, so that two do not send the same.
+    /// Lets only one request at a time resend dead letters, so that two do not resend the same
+    /// ones.
     pub sending_back: Semaphore,
 }
 
@@ -117,8 +119,8 @@ impl Call<'_> {
         Err(Error::new(StatusCode::FORBIDDEN, message))
     }
 
-    /// For changes that can hand out rights or passwords. A user whom the brokers do not know acts
-    /// with the console's login, and could turn that into lasting access of its own.
+    /// Guards changes that can grant rights or set passwords. A console user who is not a Kafka
+    /// user acts with the console's login, and could use it to gain lasting access to the brokers.
     pub fn require_own_rights(&self) -> Result<()> {
         if self.context.is_protected && !self.caller.is_limited() {
             let need = "a login as a user of the brokers for this change";

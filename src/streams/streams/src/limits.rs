@@ -16,7 +16,7 @@ use crate::{Handler, StreamsError};
 
 /// How often the limits are read again.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(60);
-/// The same after a result was skipped, since someone may be about to raise a limit.
+/// The interval once a record was skipped, since an operator may be about to raise a limit.
 const RELOAD_INTERVAL_AFTER_SKIP: Duration = Duration::from_secs(2);
 
 fn limits_of(settings: &[ConfigSetting]) -> TopicLimits {
@@ -50,7 +50,7 @@ impl Instance {
         self.limits.with_now(|known| known.by_topic.clone())
     }
 
-    /// Comes before a task of the subtopology starts.
+    /// Reads the limits of the topics that `subtopology` writes. Call it before a task starts.
     pub(crate) async fn load_limits(&self, subtopology: &Subtopology) -> Result<(), ClientError> {
         if self.config.on_production_error == Handler::Fail {
             return Ok(());
@@ -110,7 +110,7 @@ impl Instance {
         }
     }
 
-    /// Notices limits that were changed.
+    /// Reloads the limits regularly, to notice changed topic settings.
     pub(crate) async fn watch_limits(self: Arc<Instance>) {
         let mut loaded_at = self.runtime.clock.now();
         loop {
@@ -126,8 +126,9 @@ impl Instance {
         }
     }
 
-    /// If `error` says that a broker has refused a record, the limits were wrong. Returns whether
-    /// they have changed since `used`, so that the next attempt may skip the record.
+    /// Reloads the topics' limits if a broker has refused a record for its size, its timestamp or
+    /// as invalid, such as a null key in a compacted topic. Returns whether they now differ from
+    /// `used`, the limits of the failed attempt. If so, the next attempt may skip the record.
     pub(crate) async fn learn_from_refusal(
         &self,
         error: &StreamsError,

@@ -30,10 +30,11 @@ const LEAVE: i32 = -1;
 /// The longest member id: a UUID with its hyphens.
 const MEMBER_ID_BYTES_MAX: usize = 36;
 
-/// The most bytes of the members of one group, so that the records of any decision fit into a batch.
+/// The limit for the total size of a group's members, so that the records of any decision fit into
+/// one batch.
 const MEMBERS_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// The bytes of a member in a record, beside the group's id and the member's own texts.
+/// The size of a member's record, without the group id and the member's strings.
 const MEMBER_BYTES: usize = 128;
 
 /// Checks what can be checked without the group.
@@ -115,8 +116,8 @@ impl Share {
             config.heartbeat_interval
         };
 
-        // Clients name their topics again after an error, which may have been the loss of a
-        // response.
+        // A client sends its subscription again after an error. It may have missed a response, so
+        // it gets its assignment again.
         let current = &self.hard.members[&member_id].current;
         let is_full = request.subscribed_topic_names.is_some();
         let needs_assignment = is_full || has_news || has_missed_epoch;
@@ -208,8 +209,8 @@ impl Share {
         Ok(is_changed)
     }
 
-    /// Gives the member its target, without the topics that it has dropped or that were deleted.
-    /// Returns whether its partitions have changed.
+    /// Gives the member its target assignment, without topics that were deleted or that it no
+    /// longer subscribes to. Returns whether its partitions have changed.
     fn reconcile(
         &mut self,
         decision: &mut Decision<'_>,
@@ -257,8 +258,9 @@ impl Share {
         kind: EventKind,
         reason: &str,
     ) {
-        // The epoch comes first, since a failover may keep only the first records of a timeout. It
-        // stands for the subscriptions of the members that stay.
+        // Write the new group epoch before the tombstones. When sessions time out, a failover may
+        // keep only the first of these records, and no member may be removed without a new epoch.
+        // The epoch's metadata hash must already cover only the topics of the members that stay.
         let mut staying = self.hard.subscribed.clone();
         for member_id in member_ids {
             let topics = &self.hard.members[member_id].metadata.subscribed_topic_names;
@@ -280,8 +282,8 @@ impl Share {
     }
 }
 
-/// The metadata of a member after `request`. `None` if the request says nothing about them, as most
-/// do.
+/// The metadata of a member after `request`. `None` if the request has neither a subscription nor a
+/// rack, like most heartbeats.
 fn new_metadata(
     known: Option<&Member>,
     caller: &Caller,

@@ -20,11 +20,12 @@ use crate::placement::damaged_replicas::can_be_deleted;
 use crate::registration::Registration;
 use crate::snapshot::{Hosted, Snapshot};
 
-/// How often all replicas are checked for reports about them.
+/// How often the log directory of each replica is compared with the metadata.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Checks the reports about all replicas at regular intervals, because they can change without a
-/// change of the metadata.
+/// Starts a task that regularly looks for replicas whose log directory must be reported to the
+/// controller (AssignReplicasToDirs). A damaged replica uses such a report to go offline, so a
+/// report can become necessary without any change of the metadata.
 pub(crate) fn start_checks(
     runtime: &Runtime,
     metadata: &MetadataView,
@@ -77,8 +78,8 @@ pub(crate) async fn give_up_damaged(
                 );
                 damaged.push((partition.name.clone(), id));
             }
-            // The log could not be opened. Without this entry it is opened again, and this time a
-            // damaged log may be replaced.
+            // The log could not be opened. Removing its entry makes the broker try again, and this
+            // time it may replace a damaged log.
             Some(Hosted::Offline { can_retry: false }) => {
                 next.hosted.remove(&id);
             }
@@ -89,9 +90,9 @@ pub(crate) async fn give_up_damaged(
     damaged
 }
 
-/// Marks `partition` as being replaced if it is damaged and the metadata has its last report. If a
-/// newer report is under way, the replica may join the ISR before this node learns of it. Returns
-/// whether the partition is marked.
+/// Marks `partition` as being replaced if it is damaged and the metadata shows the log directory
+/// that this node reported last. While a newer report is on its way to the controller, the replica
+/// may join the ISR before this node learns of it. Returns whether the partition is marked.
 async fn begin_replacement(
     node: NodeId,
     partition: &Partition,

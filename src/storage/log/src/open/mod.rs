@@ -275,7 +275,7 @@ impl Log {
                 .map_err(io("removing the marker of a truncation failed"))?
         };
 
-        // only now are the segments synced
+        // The journal's marker must stay until the segments are synced, which they now are.
         marker::remove_all(disk, dir, entries)
             .await
             .map_err(io("removing its marker for the journal failed"))?;
@@ -382,7 +382,7 @@ impl Log {
         }))
     }
 
-    /// Removes the resume points of records that a crash has taken, durably.
+    /// Durably removes the resume points beyond the end of the log, whose records a crash has lost.
     async fn revoke_lost_resume_points(&mut self) -> io::Result<()> {
         if self.resume_points.last() <= Some(&self.active.end) {
             return Ok(());
@@ -415,11 +415,11 @@ impl Log {
         cleaned.flush().await
     }
 
-    /// Writes the leader epochs after an opening, unless the checkpoint can stay as it is `stored`.
+    /// Writes the leader epoch checkpoint after opening, unless its content, `stored`, is valid.
     async fn correct_epochs(&self, stored: Option<&LeaderEpochs>) -> io::Result<()> {
         let can_stay = match (stored, self.file_state) {
             (None, _) => false,
-            // As in a log that runs, it may lack the newest epochs of the active segment.
+            // As in normal operation, the file may lack the newest epochs of the active segment.
             (Some(stored), FileState::Unconfirmed { .. }) => {
                 self.epochs.entries().starts_with(stored.entries())
             }
@@ -450,7 +450,7 @@ impl Log {
     }
 }
 
-/// A log that was cleaned once has holes, whatever its topic's current settings are.
+/// A log that was ever compacted has gaps in its offsets, whatever its topic's settings are now.
 fn with_holes(config: LogConfig, points: &RecoveryPoints, dir: &str) -> LogConfig {
     LogConfig {
         compacted: config.compacted || points.cleaned().get(dir).is_some(),
@@ -547,7 +547,7 @@ impl Opener<'_> {
     ) -> Result<Option<u64>, LogError> {
         let io = |what| failed(self.dir, what);
 
-        // first, because on a full disk nothing else may succeed
+        // Deal with the segments below the start first: on a full disk nothing else may succeed.
         if is_clean && self.is_start_in_doubt(found) {
             for base in below {
                 self.set_aside(*base, "it is below a log start offset that may be wrong")
@@ -655,9 +655,10 @@ impl Opener<'_> {
         }
     }
 
-    /// Sets the log start offset to `start`, which is durable. Only a tiered log can start below
-    /// its first segment. A log that ends below `start` restarts there. Its batches and the
-    /// segments `below` are set aside, because only that one number says that they were deleted.
+    /// Sets the log start offset to the stored offset `start`. Only a tiered log can start below
+    /// its first segment. A log that ends below `start` begins again there, empty. Its segments and
+    /// those in `below` are then kept under another name instead of being deleted: the stored
+    /// offset may be wrong, and nothing else shows that these records should go.
     async fn begin_at(
         &self,
         log: &mut Log,
