@@ -24,6 +24,7 @@ fn every_operation_has_a_unique_name_and_a_floor() {
         let sections = [
             &section,
             "queues.runs-per-1000",
+            "replication.runs-per-1000",
             "security.runs-per-1000",
             "storage.runs-per-1000",
             "tiering.runs-per-1000",

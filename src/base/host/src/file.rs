@@ -119,6 +119,11 @@ impl HostFile {
         self.0.file()
     }
 
+    /// The meters of its disk.
+    pub(crate) fn work(&self) -> &DiskWork {
+        &self.0.disk.work
+    }
+
     /// Adds the operation and the path to a sync error.
     pub(crate) fn failed_to_sync(&self, error: io::Error) -> io::Error {
         self.0.failed("sync", error)

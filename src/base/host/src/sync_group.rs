@@ -92,6 +92,8 @@ fn lock(times: &Mutex<SyncTimes>) -> MutexGuard<'_, SyncTimes> {
 
 /// Blocks. `None` if the files must be synced separately.
 fn sync_together(whole: &dyn WholeFileSystem, files: &[HostFile]) -> Option<Synced> {
+    // Each file costs the disk at least one block.
+    let _call = files.first()?.work().syncs.begin(files.len() * 4096);
     let opened: Vec<_> = files.iter().map(HostFile::file).collect();
 
     let mut results = Vec::with_capacity(files.len());

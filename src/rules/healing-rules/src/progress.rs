@@ -13,6 +13,10 @@ use crate::survey::{Survey, View};
 pub(crate) const STALL: Duration = Duration::from_secs(60);
 /// A lowered rate is a multiple of this, so that it seldom changes.
 const RATE_STEP: u64 = 500_000;
+/// A rate has shown its effect after this time.
+const RATE_PERIOD: Duration = Duration::from_secs(30);
+/// A repair must also end on a disk that clients keep at its limit.
+const HALVINGS_MAX: u64 = 2;
 
 #[derive(Default, Debug)]
 pub(crate) struct Progress {
@@ -20,8 +24,16 @@ pub(crate) struct Progress {
     least_missing: BTreeMap<TopicIdPartition, u64>,
     /// For each receiver, when one of its moves last began or came nearer to its end.
     advanced_at: BTreeMap<NodeId, Instant>,
-    /// The lowered rate of some receivers, and when their disks were last at their limit.
-    slowed: BTreeMap<NodeId, (u64, Instant)>,
+    strains: BTreeMap<NodeId, Strain>,
+}
+
+/// A time in which the disk of a receiver is at its limit.
+#[derive(Debug)]
+struct Strain {
+    first_at: Instant,
+    last_at: Instant,
+    /// The most bytes per second that the disk took.
+    load: u64,
 }
 
 impl Progress {
@@ -53,31 +65,38 @@ impl Progress {
             }
         }
 
-        self.slowed = before.slowed;
-        self.slow_down(view);
+        self.strains = before.strains;
+        self.note_strains(view);
     }
 
-    /// Gives a receiver whose disk is at its limit three quarters of the most that the disk took.
-    fn slow_down(&mut self, view: &View) {
-        for (&id, load) in &view.strained {
-            let earlier = self.slowed.get(&id).map_or(RATE_STEP, |(rate, _)| *rate);
-            let rate = (load / 4 * 3).next_multiple_of(RATE_STEP);
-            self.slowed.insert(id, (rate.max(earlier), view.now));
+    fn note_strains(&mut self, view: &View) {
+        for (&id, &load) in &view.strained {
+            let strain = self.strains.entry(id).or_insert(Strain {
+                first_at: view.now,
+                last_at: view.now,
+                load,
+            });
+            strain.last_at = view.now;
+            strain.load = strain.load.max(load);
         }
 
         // The limit may have had another cause, and a move must stay faster than its producers.
-        let is_recent = |at: &Instant| view.now.since(*at) < STALL / 2;
-        self.slowed.retain(|id, (_, strained_at)| {
-            is_recent(strained_at) && self.advanced_at.get(id).is_some_and(is_recent)
+        let is_recent = |at: &Instant| view.now.since(*at) < RATE_PERIOD;
+        self.strains.retain(|id, strain| {
+            is_recent(&strain.last_at) && self.advanced_at.get(id).is_some_and(is_recent)
         });
     }
 
-    /// The receivers that must copy slowly, and their bytes per second.
-    pub(crate) fn lowered_rates(&self) -> BTreeMap<NodeId, u64> {
-        self.slowed
-            .iter()
-            .map(|(id, (rate, _))| (*id, *rate))
-            .collect()
+    /// The receivers that must copy at less than the `full` rate, and their bytes per second.
+    pub(crate) fn lowered_rates(&self, full: u64) -> BTreeMap<NodeId, u64> {
+        let mut rates = BTreeMap::new();
+        for (&id, strain) in &self.strains {
+            // A part of the load is not healing's, so the rate falls further while the strain lasts.
+            let periods = strain.last_at.since(strain.first_at).as_secs() / RATE_PERIOD.as_secs();
+            let rate = (strain.load.min(full) / 4 * 3) >> periods.min(HALVINGS_MAX);
+            rates.insert(id, rate.max(1).next_multiple_of(RATE_STEP).min(full));
+        }
+        rates
     }
 
     /// For how long no move to `receiver` has come nearer to its end.

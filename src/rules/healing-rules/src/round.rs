@@ -88,7 +88,7 @@ impl Healer {
             self.foreign_move_at = Some(view.now);
         }
         self.progress.update(&survey, &ledger, view);
-        round.step.lowered_rates = self.progress.lowered_rates();
+        round.step.lowered_rates = self.progress.lowered_rates(config.bytes_per_second);
 
         let plan = if is_on {
             plan_healing(&survey.brokers, &survey.partitions, &survey.condition)

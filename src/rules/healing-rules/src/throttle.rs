@@ -82,10 +82,7 @@ pub(crate) fn rate_records(
 
     let mut records = Vec::new();
     for id in brokers {
-        let rate = lowered
-            .get(&id)
-            .map_or(rate, |own| rate.min(*own))
-            .to_string();
+        let rate = lowered.get(&id).unwrap_or(&rate).to_string();
         let resource = ConfigResource::broker(id);
         let overrides = image.overrides(&resource);
         for (key, note) in RATES.into_iter().zip(NOTES) {

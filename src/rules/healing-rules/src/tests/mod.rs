@@ -100,7 +100,7 @@ fn a_move_that_strains_its_target_slows_down_and_goes_on() {
         lab.run(1);
         assert_eq!(lab.targets(), [[4, 2, 3]]);
     }
-    assert!(lab.leftovers().contains(&rate(6_000_000)));
+    assert!(lab.leftovers().contains(&rate(1_500_000)));
 
     // At that rate, it no longer gains on its producers.
     lab.run(31);

@@ -2,7 +2,8 @@
 //! what most brokers suffer from is nobody's sickness: moving replicas would not help.
 //!
 //! **Busy is not sick.** Any disk keeps its callers waiting if it is given enough. So a disk is only
-//! compared with disks that were given about as much, or more. Without such a peer, it is busy.
+//! compared with disks that were given about as much, or more. Without such a peer, it is busy,
+//! unless it suddenly stops.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -18,6 +19,8 @@ const DELAY_FACTOR: u64 = 8;
 const WAIT_FACTOR: u64 = 4;
 /// So many bytes per second keep no sound disk busy.
 const LIGHT_LOAD: u64 = 256 << 10;
+/// After so long without any progress, a disk needs no peer with a like load to count as slow.
+const UNMATCHED_MS: u64 = 6_000;
 /// A call that has not ended after this time is more than slow.
 const STOPPED_MS: u64 = 10_000;
 /// An older report does not show that a peer is well now.
@@ -57,7 +60,8 @@ pub(super) fn diagnose(reports: &Reports, now: Instant) -> Vec<Sidelined> {
                     broker,
                     directory: Some(disk.directory),
                     sickness,
-                    may_be_slow: may_be_slow(disk),
+                    may_be_slow: sickness == Sickness::Slow
+                        || (sickness == Sickness::Hung && disk.delay_ms < STOPPED_MS),
                 }),
                 None => is_busy |= disk.is_hung,
             }
@@ -84,19 +88,20 @@ pub(super) fn diagnose(reports: &Reports, now: Instant) -> Vec<Sidelined> {
             continue;
         }
         for broker in brokers {
+            // What follows from a slow disk is no worse than that disk.
+            let may_be_slow = sickness != Sickness::Unreachable
+                && sick
+                    .iter()
+                    .any(|disk| disk.broker == broker && disk.may_be_slow);
             sick.push(Sidelined {
                 broker,
                 directory: None,
                 sickness,
-                may_be_slow: reports[&broker].symptoms.disks.iter().any(may_be_slow),
+                may_be_slow,
             });
         }
     }
     sick
-}
-
-fn may_be_slow(disk: &DiskSymptoms) -> bool {
-    disk.is_hung && !disk.is_full && disk.delay_ms < STOPPED_MS
 }
 
 fn disk_sickness(
@@ -115,33 +120,44 @@ fn disk_sickness(
     // Load slows a disk down long before it stops it. So if one stall is most of all waits, a peer
     // with less load is enough, and the busiest disk of a cluster can be found to hang.
     let hangs = disk.is_hung || disk.is_unreadable;
+    let is_sudden = hangs && disk.delay_ms >= disk.waited_ms / 2;
     let load_needed = if disk.load <= LIGHT_LOAD {
         0
-    } else if hangs && disk.delay_ms >= disk.waited_ms / 2 {
+    } else if is_sudden {
         disk.load / 2
     } else {
-        disk.load / 4 * 3
+        disk.load / 10 * 9
     };
 
-    let (better, alike): (Vec<&DiskSymptoms>, Vec<&DiskSymptoms>) = reports
+    let peers = reports
         .iter()
         .filter(|(id, report)| **id != broker && now.since(report.received) <= FRESH)
         .flat_map(|(_, report)| &report.symptoms.disks)
-        .filter(|peer| !peer.is_full && peer.load >= load_needed)
-        .partition(|peer| {
-            peer.delay_ms <= disk.delay_ms / DELAY_FACTOR
-                && peer.waited_ms <= disk.waited_ms / WAIT_FACTOR
-        });
+        .filter(|peer| !peer.is_full);
+    let peers = Vec::from_iter(peers);
+    let is_better = |peer: &DiskSymptoms| {
+        peer.delay_ms <= disk.delay_ms / DELAY_FACTOR
+            && peer.waited_ms <= disk.waited_ms / WAIT_FACTOR
+    };
+    let comparable = || peers.iter().filter(|peer| peer.load >= load_needed);
+    let better = comparable().filter(|peer| is_better(peer)).count();
+    let alike = comparable().count() - better;
+
+    // It may be working on one huge write, so it keeps the second copies that it has.
+    if better + alike == 0 {
+        let has_stopped = is_sudden && disk.delay_ms >= UNMATCHED_MS;
+        return (has_stopped && peers.iter().any(|peer| is_better(peer))).then_some(Sickness::Slow);
+    }
 
     // A disk that hangs stops its partitions, so a second sick disk must not excuse it.
-    if better.is_empty() || better.len() < alike.len() {
+    if better < alike {
         None
     } else if disk.is_hung {
         Some(Sickness::Hung)
     } else if disk.is_unreadable {
         Some(Sickness::Unreadable)
     } else {
-        (better.len() > alike.len()).then_some(Sickness::Slow)
+        (better > alike).then_some(Sickness::Slow)
     }
 }
 

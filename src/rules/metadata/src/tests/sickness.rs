@@ -128,8 +128,10 @@ fn a_sick_replica_leaves_only_if_enough_others_are_better() {
         ([Unreadable, Well, Well], 2, &[2, 3]),
         ([Loaded(10, &SLOW), Loaded(9, &Well), Well], 2, &[2, 3]),
         ([Loaded(10, &Stalled), Loaded(6, &Well), Well], 2, &[2, 3]),
+        ([Loaded(10, &Hung), Well, Well], 2, &[2, 3]),
+        ([Loaded(10, &Unreadable), Well, Well], 2, &[2, 3]),
         // It is busy.
-        ([Loaded(10, &SLOW), Loaded(6, &Well), Well], 1, &[1, 2, 3]),
+        ([Loaded(10, &SLOW), Loaded(8, &Well), Well], 1, &[1, 2, 3]),
         ([Loaded(10, &Stalled), Well, Well], 1, &[1, 2, 3]),
         (
             [Loaded(10, &Stalled), Loaded(10, &SLOW), Well],
@@ -333,7 +335,12 @@ fn a_slow_leader_of_two_replicas_hands_over_and_stays_in_sync() {
 
 #[test]
 fn the_second_copy_leaves_only_when_it_is_more_than_slow() {
-    for (health, isr_size) in [(Stalled, 2), (Unreadable, 2), (Hung, 1)] {
+    for (health, isr_size) in [
+        (Stalled, 2),
+        (Unreadable, 2),
+        (Loaded(10, &Hung), 2),
+        (Hung, 1),
+    ] {
         let mut world = World::of_three();
         world.create(vec![assigned("pair", &[(0, &[1, 3])])]);
         world.live(3, [health, Well, Well]);

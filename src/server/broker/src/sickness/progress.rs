@@ -98,3 +98,42 @@ impl Progress {
             .map(|entry| &entry.reading)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The delay in milliseconds after calls that took so long, with a reading after each.
+    fn delay_after(calls_ms: &[u64]) -> u128 {
+        let mut progress = Progress::new(Duration::from_secs(4));
+        let mut now = Instant(0);
+        progress.add(Reading::default(), now);
+
+        for &ms in calls_ms {
+            let took = Duration::from_millis(ms);
+            let reading = Reading {
+                calls: 1,
+                fastest: Some(took),
+                waited: took,
+                ..Reading::default()
+            };
+            now = now.after(took.max(Duration::from_secs(1)));
+            progress.add(reading, now);
+        }
+        progress.delay().as_millis()
+    }
+
+    #[test]
+    fn only_a_symptom_that_lasts_or_returns_raises_the_delay() {
+        assert_eq!(delay_after(&[900]), 0);
+        assert_eq!(delay_after(&[2, 2, 2, 900]), 2);
+        assert_eq!(delay_after(&[2, 900, 800, 900, 900]), 800);
+        assert_eq!(delay_after(&[2_000, 2, 2_000, 2, 2_000, 2]), 2_000);
+        assert_eq!(delay_after(&[2_000, 2_000, 2_000, 2, 2, 2, 2]), 2);
+    }
+
+    #[test]
+    fn a_pause_of_the_process_is_no_symptom() {
+        assert_eq!(delay_after(&[2, 2, 2, 60_000, 2]), 2);
+    }
+}

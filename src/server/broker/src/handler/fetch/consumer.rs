@@ -6,7 +6,7 @@ use std::sync::Arc;
 use milena_config::ServerConfig;
 use milena_log::txn_index::AbortedTxn;
 use milena_log::{FileSlice, LogView, ReadError};
-use milena_metadata::Image;
+use milena_metadata::{Image, Sidelined};
 use milena_probe::{buggify, reachable, sometimes};
 use milena_replica::{EpochEnd, divergence};
 use milena_types::{ErrorCode, Isolation, NodeId, Offset};
@@ -36,6 +36,8 @@ pub(super) struct Consumer {
     pub version: i16,
     /// Whether it must not get the records that reset producers.
     pub hides_resets: bool,
+    /// What the controller finds sick. Only a consumer with a rack needs that.
+    pub sidelined: Vec<Sidelined>,
 }
 
 /// What a consumer's fetch uses of its broker.
@@ -75,6 +77,13 @@ impl ReadRecords {
 }
 
 impl Consumer {
+    /// Whether it must not read from the followers on `broker`.
+    fn avoids(&self, broker: NodeId) -> bool {
+        self.sidelined
+            .iter()
+            .any(|sick| sick.broker == broker.get())
+    }
+
     /// Reads `partition` on this broker.
     pub(super) async fn read(
         &self,
@@ -88,7 +97,8 @@ impl Consumer {
             .nearest(sources.server, sources.image, partition, params)
             .await;
 
-        let readable = if self.version >= RACKS_SINCE {
+        // A consumer would stay with a sick follower for minutes, unless that sends it back.
+        let readable = if self.version >= RACKS_SINCE && !self.avoids(sources.server.node_id) {
             partition
                 .readable_at_any_replica(params.leader_epoch)
                 .await?
@@ -173,7 +183,8 @@ impl Consumer {
 
         let nearest = partition
             .nearest(params.from, &self.rack, image, server.node_id)
-            .await;
+            .await
+            .filter(|follower| !self.avoids(*follower));
         sometimes!(
             "a consumer was sent to a follower in its rack",
             nearest.is_some()
