@@ -518,6 +518,8 @@ impl Running<'_> {
                 // Complete requests are still run, as in Kafka, because a producer with acks=0 may
                 // close the connection after sending.
                 self.accepts_requests = is_reading_ahead;
+                // The timer is their deadline now, and the old one may be about to fire.
+                self.timer = self.runtime.sleep(self.limits.idle);
             }
             Ok(read) => {
                 let now = self.runtime.clock.now();

@@ -610,11 +610,14 @@ fn a_produce_without_acks_waits_for_memory_after_its_client_has_left() {
     };
     let test = Test::with(script, limits);
     let (open, side) = test.connect();
+    let most_of_idle_time = Limits::default().idle * 3 / 4;
+    test.world.advance(most_of_idle_time);
     test.push(&side, &produce(1, 0, 60_000));
     test.push(&side, &[list_offsets(2), produce(3, 0, 9000)].concat());
     drop(open);
     assert_eq!(test.called(), [1, 2]);
 
+    test.world.advance(most_of_idle_time);
     test.script.kept.lock().unwrap().clear();
     assert_eq!(test.called(), [1, 2, 3]);
     assert_eq!(test.server.connections(), 0);
