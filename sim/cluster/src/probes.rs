@@ -3,8 +3,11 @@
 /// The site that is a fault. With a short session, lost heartbeats move coordinators faster than a
 /// group rebalances.
 pub const HEARTBEAT_LEFT_OUT: &str = "heartbeat: one is left out";
-/// The sites that cost a client up to half a second, for a retry.
-pub const DELAYING: [&str; 1] = ["produce: no time to wait"];
+/// The sites that cost a client up to half a second: for a retry, or for a follower's next fetch.
+pub const DELAYING: [&str; 2] = [
+    "produce: no time to wait",
+    "fetcher: the next request does not wait for the disk",
+];
 /// The site that starts each transactional id near the highest producer epoch.
 pub const FEW_EPOCHS_LEFT: &str = "limit: a transactional id has few epochs left";
 /// The site that makes the controller write its decisions as metadata transactions.
@@ -160,7 +163,7 @@ mod tests {
             ),
             (
                 DELAYING[1],
-                include_str!("../../../src/server/broker/src/replication/fetcher.rs"),
+                include_str!("../../../src/server/broker/src/replication/syncing_answers.rs"),
             ),
             (
                 VOTERS_CHANGE,

@@ -76,6 +76,10 @@ impl SyncingAnswers {
 
         match self.left_out_at {
             Some(since) if !self.left_out.is_empty() => {
+                // A late report costs only time.
+                if buggify!("fetcher: the next request does not wait for the disk") {
+                    return longest;
+                }
                 let share = now.since(since) / FETCHES_PER_SYNC;
                 share.max(PAUSE_MIN).min(longest)
             }
@@ -107,12 +111,7 @@ impl SyncingAnswers {
             return;
         };
 
-        // A fetch may leave out any partition.
-        let slow_at = if buggify!("fetcher: the next request does not wait for the disk") {
-            *appended_at
-        } else {
-            appended_at.after(self.patience().min(longest))
-        };
+        let slow_at = appended_at.after(self.patience().min(longest));
         let ends_at = match self.until_next_fetch() {
             Some(pause) if serves_ahead => slow_at.min(alarm.now().after(pause)),
             _ => slow_at,
