@@ -4,6 +4,7 @@
 use std::any::Any;
 use std::fmt;
 use std::fs;
+use std::io::ErrorKind::{InvalidInput, OutOfMemory};
 use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::os::fd::{AsFd, BorrowedFd};
@@ -259,7 +260,7 @@ impl Opened {
         self.write_uncached(self.uncached.get_or_init(open).as_ref(), offset, pieces)
     }
 
-    /// Goes through the cache if there is no `descriptor`, or the device needs larger blocks.
+    /// Goes through the cache if there is no `descriptor` or no buffer, or if the device needs larger blocks.
     fn write_uncached(
         &self,
         descriptor: Option<&fs::File>,
@@ -268,7 +269,7 @@ impl Opened {
     ) -> io::Result<()> {
         match descriptor.map(|file| uncached::write(file, offset, pieces)) {
             Some(Ok(())) => Ok(()),
-            Some(Err(error)) if error.kind() != io::ErrorKind::InvalidInput => Err(error),
+            Some(Err(error)) if !matches!(error.kind(), InvalidInput | OutOfMemory) => Err(error),
             _ => self.write_cached(offset, pieces),
         }
     }
@@ -297,7 +298,7 @@ fn addressable(offset: u64, len: usize) -> io::Result<()> {
     match offset.checked_add(len as u64).map(i64::try_from) {
         Some(Ok(_)) => Ok(()),
         _ => Err(io::Error::new(
-            io::ErrorKind::InvalidInput,
+            InvalidInput,
             format!("offset {offset} is larger than any file"),
         )),
     }

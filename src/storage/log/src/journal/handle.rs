@@ -8,7 +8,7 @@ use milena_metrics::{Metric, Report};
 use milena_probe::{always, reachable, sometimes};
 use milena_runtime::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 use milena_runtime::{Disk, File, Runtime, Shared, Signal, io};
-use milena_types::{Instant, Offset};
+use milena_types::Offset;
 
 use super::file::{JournalFile, StoredHeader, Syncer};
 use super::format::{BLOCK, Cursor, FIRST_GROUP, GROUP_LEN_MAX, GroupBuilder};
@@ -295,8 +295,8 @@ impl Journal {
         self.0.config.tail_bytes_max
     }
 
-    pub(crate) fn now(&self) -> Instant {
-        self.0.runtime.clock.now()
+    pub(crate) fn runtime(&self) -> &Runtime {
+        &self.0.runtime
     }
 
     /// Fences the directory after an error, which then cannot pass for a mere lack of space.

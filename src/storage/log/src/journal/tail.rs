@@ -19,23 +19,20 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
-use std::time::Duration;
 use std::{fmt, mem};
 
 use bytes::{BufMut, Bytes};
 use milena_probe::{always, buggify, reachable};
 use milena_runtime::sync::Mutex;
-use milena_runtime::{BoxFuture, File, Located, Runtime, Sendable, Shared, UNCACHED_BLOCK, io};
-use milena_types::Instant;
+use milena_runtime::{BoxFuture, File, Located, Sendable, Shared, UNCACHED_BLOCK, io};
 
 use super::Journal;
+use crate::read::readers::Readers;
 
 /// Smaller appends are joined into pieces of this size.
 const PIECE_BYTES: usize = 8 << 10;
 /// The most pieces for one read, or one attempt to send.
 const PIECES_AT_ONCE: usize = 64;
-/// For this long after a read, a log is written through the page cache, where its readers find it.
-const READER_EXPECTED_FOR: Duration = Duration::from_secs(300);
 /// The most space that a log reserves ahead.
 const AHEAD_BYTES_MAX: u64 = 16 << 20;
 
@@ -43,7 +40,7 @@ static ZEROES: [u8; UNCACHED_BLOCK as usize] = [0; _];
 
 pub(crate) struct Tail {
     pub file: Arc<dyn File>,
-    runtime: Runtime,
+    readers: Arc<Readers>,
     /// The unwritten bytes of all tails of the directory.
     all_unwritten: Shared<u64>,
     /// As [`Journal::busy_bytes`].
@@ -67,29 +64,24 @@ struct State {
     pieces: VecDeque<(u64, Bytes)>,
     /// The bytes between the pieces and `end`.
     newest: Vec<u8>,
-    last_read: Option<Instant>,
+    /// Whether a write has ended with zeroes.
+    was_padded: bool,
 }
 
 impl Tail {
     /// An empty tail behind the `size` bytes of `file`.
-    pub fn new(
-        journal: &Journal,
-        file: Arc<dyn File>,
-        size: u64,
-        last_read: Option<Instant>,
-    ) -> Tail {
+    pub fn new(journal: &Journal, file: Arc<dyn File>, size: u64, readers: &Arc<Readers>) -> Tail {
         let state = State {
             began: size,
             start: size,
             written: size,
             end: size,
             reserved: size,
-            last_read,
             ..State::default()
         };
         Tail {
             file,
-            runtime: journal.0.runtime.clone(),
+            readers: readers.clone(),
             all_unwritten: journal.0.unwritten.clone(),
             busy_bytes: journal.busy_bytes(),
             state: journal.0.runtime.shared(state),
@@ -164,8 +156,8 @@ impl Tail {
     }
 
     /// Leaves the file with exactly the bytes of its segment, and gives memory and space back. Returns
-    /// when the log was last read.
-    pub async fn end(&self) -> io::Result<Option<Instant>> {
+    /// whether a power loss could bring zeroes back behind them.
+    pub async fn end(&self) -> io::Result<bool> {
         let _writing = self.writing.lock().await;
         self.write_unwritten().await?;
 
@@ -173,25 +165,24 @@ impl Tail {
             always!(state.written == state.end, "only the writer ends its tail");
             state.forget_below(state.end);
             state.reserved = state.end;
-            (state.end, state.last_read)
+            (state.end, state.was_padded)
         };
-        let (end, last_read) = self.state.with(release).await;
+        let (end, was_padded) = self.state.with(release).await;
         self.file.set_len(end).await?;
-        Ok(last_read)
-    }
-
-    /// Notes that someone reads the log, at any offset.
-    pub fn note_reader(&self) {
-        let now = self.runtime.clock.now();
-        self.state.with_now(|state| state.last_read = Some(now));
+        Ok(was_padded)
     }
 
     /// Returns the number of bytes that were unwritten.
     async fn write_unwritten(&self) -> io::Result<u64> {
-        let now = self.runtime.clock.now();
-        let large = self.busy_bytes / 4;
+        let has_readers = self.readers.are_expected();
         let plan = |state: &mut State| {
-            let uncached_from = state.may_bypass_cache(large, now).then_some(state.start);
+            // A write past the cache saves its work, but needs whole blocks and waits for the device.
+            let gains = !has_readers && 4 * (state.end - state.start) >= self.busy_bytes;
+            let is_uncached = state.start.is_multiple_of(UNCACHED_BLOCK)
+                && (gains || buggify!("tail: any write bypasses the cache"));
+            state.was_padded |= is_uncached;
+
+            let uncached_from = is_uncached.then_some(state.start);
             let from = uncached_from.unwrap_or(state.written);
             let pieces = Vec::from_iter(state.slices(from..state.end));
             (state.written..state.end, uncached_from, pieces)
@@ -231,16 +222,6 @@ impl Tail {
 }
 
 impl State {
-    /// Such a write saves the work of the cache, but needs whole blocks and waits for the device.
-    fn may_bypass_cache(&self, large: u64, now: Instant) -> bool {
-        let has_reader = self
-            .last_read
-            .is_some_and(|read| now.since(read) < READER_EXPECTED_FOR);
-        let has_whole_blocks = self.start.is_multiple_of(UNCACHED_BLOCK);
-        let gains = !has_reader && self.end - self.start >= large;
-        has_whole_blocks && (gains || buggify!("tail: any write bypasses the cache"))
-    }
-
     fn finish_piece(&mut self) {
         if !self.newest.is_empty() {
             let piece = mem::take(&mut self.newest).into_boxed_slice();

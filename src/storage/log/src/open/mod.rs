@@ -370,6 +370,7 @@ impl Log {
             .map_or(active.base, |first| first.base);
 
         Ok(Some(LogView {
+            readers: None,
             local_start: start,
             log_start_offset: LogStartOffset(start),
             log_end_offset: LogEndOffset(active.end),

@@ -7,7 +7,6 @@ use milena_probe::{always, buggify, reachable};
 use milena_types::Offset;
 
 use super::walk::{Walk, ends_early};
-use crate::journal::tail::Tail;
 use crate::segment::Segment;
 use crate::segment::witness::is_intact;
 use crate::{FileSlice, LogView, ReadError};
@@ -27,6 +26,10 @@ impl LogView {
         below: Offset,
         at_least_one: bool,
     ) -> Result<FileSlice, ReadError> {
+        if let Some(readers) = &self.readers {
+            readers.note();
+        }
+
         let file = self.segment_of(from)?.file.clone();
         let nothing = FileSlice {
             file,
@@ -40,10 +43,6 @@ impl LogView {
         };
         if from >= below.min(self.log_end_offset.offset()) {
             return Ok(nothing);
-        }
-
-        if let Some(tail) = Tail::of(&self.active.file) {
-            tail.note_reader();
         }
 
         // The read stops before known damage.

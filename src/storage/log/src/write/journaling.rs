@@ -11,6 +11,7 @@ use milena_types::Instant;
 
 use crate::journal::marker;
 use crate::log::{Journaling, Kept};
+use crate::read::readers::Readers;
 use crate::{Journal, Log, LogError};
 
 /// A log gets a marker after this many small commits. One that is not written pays nothing.
@@ -31,7 +32,7 @@ impl Log {
                 can_reserve: true,
                 recent_bytes: 0,
                 last_append: Instant::default(),
-                last_read: None,
+                readers: Arc::new(Readers::new(journal.runtime())),
                 may_have_padding: false,
             });
         }

@@ -95,7 +95,7 @@ impl Log {
         }
 
         let journal = &journaling.journal;
-        let now = journal.now();
+        let now = journal.runtime().clock.now();
         if now.since(journaling.last_append) >= CALM_AFTER {
             journaling.recent_bytes = 0;
         }
@@ -108,8 +108,7 @@ impl Log {
         reachable!("tail: a log began one");
         let file = self.active.file.clone();
         let size = u64::from(self.active.size);
-        self.active.file = Arc::new(Tail::new(journal, file, size, journaling.last_read));
-        journaling.may_have_padding = true;
+        self.active.file = Arc::new(Tail::new(journal, file, size, &journaling.readers));
         true
     }
 
@@ -119,7 +118,7 @@ impl Log {
             return Ok(());
         };
 
-        journaling.last_read = journaling.journal.or_fence(tail.end().await)?;
+        journaling.may_have_padding |= journaling.journal.or_fence(tail.end().await)?;
         self.active.file = tail.file.clone();
         if let Some(unsynced) = self.unsynced.get_mut(&self.active.base) {
             *unsynced = self.active.file.clone();

@@ -23,7 +23,7 @@ use super::{ProcessUsage, System, WholeFileSystem};
 const F_SETSIG: libc::c_int = 10;
 
 const HUGE_PAGE: usize = 2 << 20;
-/// The last bytes of a disk are not reserved for one file, because others may need them sooner.
+/// The last twentieth of a disk and this many bytes are not reserved, because other files may need them sooner.
 const UNRESERVED_BYTES: u64 = 64 << 20;
 
 pub(super) struct Linux;
@@ -64,7 +64,8 @@ impl System for Linux {
 
         let len = range.end - range.start;
         let stat = fstatvfs(file)?;
-        if stat.f_bavail.saturating_mul(stat.f_frsize) < len + UNRESERVED_BYTES {
+        let spare_blocks = stat.f_bavail.saturating_sub(stat.f_blocks / 20);
+        if spare_blocks.saturating_mul(stat.f_frsize) < len + UNRESERVED_BYTES {
             return Err(io::ErrorKind::StorageFull.into());
         }
         Ok(fallocate(
