@@ -3,9 +3,11 @@
 
 use std::time::Duration;
 
+use milena_batch::BatchHeader;
 use milena_client::{ConfigChange, Configured, NewTopic, Producer, ProducerConfig, ProducerRecord};
 use milena_metadata::Partition;
 use milena_sim::cluster::Cluster;
+use milena_sim::cluster::journal::with_tail;
 use milena_sim::plan::{Fault, PORT};
 use milena_sim::run::ScriptedRun;
 use milena_types::{PartitionIndex, TopicName};
@@ -204,15 +206,23 @@ pub fn power_off(broker: &Cluster) {
     broker.power_loss(Duration::ZERO);
 }
 
-/// The bytes of all segments of `partition` on `broker`.
+/// The bytes of all segments of `partition` on `broker`, with its tail and without padding.
 pub fn log(broker: &Cluster, partition: i32) -> Vec<u8> {
     let disk = broker.disk();
     let dir = format!("{TOPIC}-{partition}/");
     let mut files = disk.files();
     files.retain(|path| path.starts_with(&dir) && path.ends_with(".log"));
     files.sort();
-    files
-        .iter()
-        .flat_map(|path| disk.contents(path).expect("it is listed"))
-        .collect()
+
+    let read = |path: &String| with_tail(&disk, path).expect("it is listed");
+    let mut bytes: Vec<u8> = files.iter().flat_map(read).collect();
+
+    let mut end = 0;
+    while let Some(Ok(header)) = bytes.get(end..).map(BatchHeader::parse) {
+        end += header.total_len();
+    }
+    if bytes.iter().skip(end).all(|byte| *byte == 0) {
+        bytes.truncate(end);
+    }
+    bytes
 }
