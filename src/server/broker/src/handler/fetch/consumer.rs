@@ -36,7 +36,7 @@ pub(super) struct Consumer {
     pub version: i16,
     /// Whether it must not get the records that reset producers.
     pub hides_resets: bool,
-    /// What the controller finds sick. Only a consumer with a rack needs that.
+    /// What the controller finds sick.
     pub sidelined: Vec<Sidelined>,
 }
 

@@ -124,11 +124,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         None => Client::Consumer(Consumer {
             isolation,
             rack: body.rack_id.detached(),
-            sidelined: if body.rack_id.is_empty() {
-                Vec::new()
-            } else {
-                broker.metadata.sidelined()
-            },
+            sidelined: broker.metadata.sidelined(),
             hides_resets: hidden::hides_resets(broker, request.version),
             version: request.version,
         }),
