@@ -16,8 +16,14 @@ use crate::partition::{Partition, State};
 impl State {
     /// Notes an append that waits for no follower. Returns whether a follower could take over.
     pub(super) fn note_lone_append(&mut self) -> bool {
+        // Producers still write to a former leader for a moment. It refuses that, and must keep the
+        // epoch in which it led.
+        let Some(isr_size) = self.isr_size() else {
+            return false;
+        };
+
         self.lone_append_in = Some(self.replica.leader_epoch());
-        self.isr_size() > Some(1)
+        isr_size > 1
     }
 }
 
