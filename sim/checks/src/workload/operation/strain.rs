@@ -240,6 +240,11 @@ impl Trial {
             world.sleep(SECOND / 2).await;
         }
 
+        // The producer has not heard of the change, so the former leader gets this and refuses it.
+        world.sleep(SECOND).await;
+        let late = ProducerRecord::new(topic(), large_value(missing.len()));
+        producer.send(late).await?.await?;
+
         world.heal_all();
         while partition().isr.len() < 3 {
             world.sleep(SECOND).await;
