@@ -5,9 +5,7 @@ use std::sync::Arc;
 
 use milena_log::{Committer, Log, LogError, LogView, RecoveryPoints, Retention};
 use milena_probe::sometimes;
-use milena_quorum::{
-    EpochStarts, LogEnd, Quorum, Setup, SnapshotId, Voter, VoterSet, Voters, VotersOrigin,
-};
+use milena_quorum::{EpochStarts, LogEnd, Quorum, Setup, Voter, VoterSet, Voters, VotersOrigin};
 use milena_runtime::{Disk, Lane, Runtime, io, sync};
 use milena_types::{LeaderEpoch, Offset};
 
@@ -183,7 +181,7 @@ impl CheckedLog {
             incoming,
             published: published.clone(),
             disk: disk.clone(),
-            points: points.clone(),
+            trash: points.deletion_queue().clone(),
             snapshots,
             uncommitted: Uncommitted::default(),
             next_search: None,
@@ -273,30 +271,21 @@ pub(crate) async fn inspect(
     }
 
     let saved = quorum_state::read(disk).await?;
-    let (ids, unfinished) = snapshot::files::list(disk)
-        .await
-        .map_err(|error| MetaLogError::io(&directory, "reading the snapshots", &error))?;
-
-    // The log can have gigabytes, and this node needs only the records after its newest snapshot.
-    let stored_start = points.log_starts().get(names::DIR).unwrap_or(Offset::ZERO);
-    let snapshot_end = ids.last().map_or(Offset::ZERO, |id| id.end);
-    let trusted = stored_start..snapshot_end.min(points.get(names::DIR));
-    let view = Log::inspect(disk, names::DIR, config.log, trusted)
+    let view = Log::inspect(disk, names::DIR, config.log)
         .await
         .map_err(|error| MetaLogError::log(&directory, "reading the log", &error))?;
 
     let segments_start = view
         .as_ref()
         .map_or(Offset::ZERO, |view| view.log_start_offset.offset());
+    let stored_start = points.log_starts().get(names::DIR).unwrap_or(Offset::ZERO);
     let start = stored_start.max(segments_start);
 
     let ValidSnapshots {
         mut snapshots,
         mut obsolete,
         voters: snapshot_voters,
-    } = valid_snapshots(disk, ids, start).await?;
-    obsolete.extend(unfinished);
-
+    } = valid_snapshots(disk, start).await?;
     let newest = snapshots.last().map(|snapshot| snapshot.id);
     let mut log = log_end(view.as_ref(), start, &snapshots);
 
@@ -369,29 +358,20 @@ struct ValidSnapshots {
     voters: Option<Voters>,
 }
 
-/// The valid snapshots among `ids` that end at or after `start`, the start of the log. A corrupted
+/// The valid snapshots on the disk that end at or after `start`, the start of the log. A corrupted
 /// snapshot is skipped when an older one and the log hold the same records.
 async fn valid_snapshots(
     disk: &Arc<dyn Disk>,
-    ids: Vec<SnapshotId>,
     start: Offset,
 ) -> Result<ValidSnapshots, MetaLogError> {
     let failed = |error: io::Error| MetaLogError::io(disk.path(), "reading the snapshots", &error);
-    let mut obsolete = Vec::new();
+    let (ids, mut obsolete) = snapshot::files::list(disk).await.map_err(failed)?;
     let mut snapshots: Vec<StoredSnapshot> = Vec::new();
     let mut voters: Option<Voters> = None;
     for id in ids.into_iter().rev() {
         let path = names::checkpoint(id.end, id.epoch);
         if id.end < start {
             obsolete.push(path);
-            continue;
-        }
-
-        // Of the older snapshots, retention needs only the size and the age.
-        if !snapshots.is_empty()
-            && let Some(older) = snapshot::files::describe(disk, id).await.map_err(failed)?
-        {
-            snapshots.push(older);
             continue;
         }
 

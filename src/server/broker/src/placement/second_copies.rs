@@ -42,8 +42,7 @@ impl History {
             compacted: true,
             ..LogConfig::DEFAULT
         };
-        let trusted = Offset::ZERO..Offset::ZERO;
-        let Some(view) = Log::inspect(directory.disk(), dir, with_holes, trusted).await? else {
+        let Some(view) = Log::inspect(directory.disk(), dir, with_holes).await? else {
             return Ok(History::default());
         };
 
