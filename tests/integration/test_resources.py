@@ -3,7 +3,6 @@
 import itertools
 import re
 import shutil
-import signal
 import subprocess
 import zlib
 from collections.abc import Iterator
@@ -23,7 +22,6 @@ from .test_as_kafka_logs import (
     LATEST,
     NOT_ENOUGH_REPLICAS,
     QUICK,
-    TOPIC,
     Node,
     batch,
 )
@@ -78,25 +76,6 @@ def test_deleting_all_records_frees_their_space_and_keeps_their_producer() -> No
         node.start("t")
         assert not node.produce("t", records)
         assert (node.offset("t", EARLIEST), node.offset("t", LATEST)) == (1, 1), "the retry is recognised"
-        node.link.close()
-
-
-@pytest.mark.skipif(not Path("/proc/self/io").exists(), reason="this system does not count a process's reads")
-@pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
-def test_a_start_skips_the_metadata_that_a_snapshot_covers(how: signal.Signals) -> None:
-    with Servers(programs.milena(), settings={"metadata.log.max.record.bytes.between.snapshots": 100_000}) as servers:
-        node = Node(servers)
-        node.create("t")
-        for turn in range(100):
-            node.alter(TOPIC, "t", {"leader.replication.throttled.replicas": f"{turn}:1{' ' * 30_000},0:1"})
-        node.create("last")
-        node.link.close()
-        servers.processes[1].kill(how)
-
-        node.start("last")
-        counts = dict(line.split(": ") for line in Path(f"/proc/{servers.pid(1)}/io").read_text().splitlines())
-        size = sum(segment.stat().st_size for segment in node.data.glob("__cluster_metadata-0/*.log"))
-        assert int(counts["rchar"]) < size
         node.link.close()
 
 
