@@ -122,7 +122,7 @@ fn a_sick_replica_leaves_only_if_enough_others_are_better() {
         ([Well, CannotReach(&[1]), CannotReach(&[1])], 2, &[2, 3]),
         ([Well, CannotReach(&[1]), Well], 2, &[2, 3]),
         ([Well, CannotReach(&[1, 3]), Well], 1, &[1, 3]),
-        ([Full, SLOW, Well], 2, &[2, 3]),
+        ([Full, SLOW, Well], 3, &[2, 3]),
         ([Hung, SLOW, Well], 2, &[2, 3]),
         ([Well, Well, Blocked], 1, &[1, 2]),
         ([Unreadable, Well, Well], 2, &[2, 3]),
