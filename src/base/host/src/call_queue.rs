@@ -3,10 +3,12 @@
 //! so a few threads take them from a queue, and go on while there are more.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use milena_runtime::sync::oneshot;
 use tokio::runtime::Handle;
+
+use crate::locked;
 
 type Call = Box<dyn FnOnce() + Send>;
 
@@ -48,7 +50,7 @@ impl CallQueue {
             return call();
         };
 
-        let mut state = self.lock();
+        let mut state = locked(&self.state);
         state.calls.push_back(Box::new(call));
         if state.threads == self.threads_max {
             return;
@@ -66,7 +68,7 @@ impl CallQueue {
 
     /// Makes the calls that wait, on this thread. Blocks.
     pub(crate) fn catch_up(&self) {
-        let calls = std::mem::take(&mut self.lock().calls);
+        let calls = std::mem::take(&mut locked(&self.state).calls);
         for call in calls {
             call();
         }
@@ -74,15 +76,11 @@ impl CallQueue {
 
     /// A thread leaves in the step in which it finds nothing, so that the next call starts another.
     fn next_or_leave(&self) -> Option<Call> {
-        let mut state = self.lock();
+        let mut state = locked(&self.state);
         let call = state.calls.pop_front();
         if call.is_none() {
             state.threads -= 1;
         }
         call
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -15,8 +15,8 @@ use crate::file::{DiskTraits, HostFile};
 use crate::jobs::DiskJobs;
 use crate::lock::{DirectoryLock, LOCK_FILE};
 use crate::spellings::{Effect, Spellings};
-use crate::sync_group::SyncGroups;
-use crate::{removal, system};
+use crate::system::WholeFileSystem;
+use crate::{removal, sync_group, system};
 
 /// A mounted log directory.
 pub(crate) struct HostDisk {
@@ -24,7 +24,8 @@ pub(crate) struct HostDisk {
     shown: String,
     root: PathBuf,
     traits: Arc<DiskTraits>,
-    groups: SyncGroups,
+    /// `None` if its file system is never synced as a whole.
+    whole: Option<Arc<dyn WholeFileSystem>>,
     /// Blocking jobs also hold this, so the directory stays locked until they end. An attached
     /// one has none.
     mount: Option<Arc<Mount>>,
@@ -43,7 +44,7 @@ impl HostDisk {
             shown: path.to_owned(),
             root: PathBuf::from(path),
             traits: Arc::new(DiskTraits::new()),
-            groups: SyncGroups::new(Path::new(path)),
+            whole: system::current().whole_file_system(Path::new(path)),
             mount: mount.map(Arc::new),
         }
     }
@@ -268,9 +269,7 @@ impl Disk for HostDisk {
                 .map(|file| file.as_any().downcast_ref())
                 .collect();
             let group = host_files.iter().flatten().copied().cloned().collect();
-            let mut synced = self
-                .groups
-                .sync(&self.traits.syncs, group)
+            let mut synced = sync_group::sync(&self.traits.syncs, self.whole.clone(), group)
                 .await
                 .into_iter();
 

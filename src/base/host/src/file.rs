@@ -9,12 +9,12 @@ use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, UNIX_EPOCH};
 
 use bytes::{Buf, Bytes};
 use milena_probe::always;
-use milena_runtime::{BoxFuture, Clock, DiskWork, File};
+use milena_runtime::{BoxFuture, Clock, DiskWork, File, FileWrite};
 use milena_types::Timestamp;
 use rustix::buffer::spare_capacity;
 use rustix::io::{Errno, pread, pwritev, retry_on_intr};
@@ -22,7 +22,7 @@ use rustix::io::{Errno, pread, pwritev, retry_on_intr};
 use crate::call_queue::CallQueue;
 use crate::clock::SystemClock;
 use crate::jobs::{DISK_JOBS_MAX, DiskJobs, REPEATED_SYNCS_MAX, SYNC_JOBS_MAX};
-use crate::{own_thread, system, uncached};
+use crate::{locked, own_thread, system, uncached};
 
 /// The maximum size of a read as a blocking job, which needs an extra buffer.
 const COLD_READ_MAX: usize = 1 << 20;
@@ -33,8 +33,6 @@ const PIECES_A_WRITE_MAX: usize = 1024;
 const PROBE_STEP: usize = 64 << 10;
 /// The size of the reads that load a range into the page cache.
 const WARM_STEP: usize = 64 << 10;
-/// The most writes past the page cache at once. Each takes a buffer and a descriptor.
-const UNCACHED_WRITES_MAX: usize = 7;
 
 /// The shared state of all files of one disk.
 pub(crate) struct DiskTraits {
@@ -48,10 +46,6 @@ pub(crate) struct DiskTraits {
     repeated_syncs: DiskJobs,
     /// Writes to the page cache.
     writes: CallQueue,
-    /// Writes past the page cache, which wait for the device.
-    uncached_writes: CallQueue,
-    /// Requests to begin a write-back, which wait while the device is busy.
-    write_backs: CallQueue,
     /// Closing a file can free its blocks, which waits for the file system.
     pub(crate) closes: CallQueue,
     /// Whether the file system has no non-blocking reads (macOS, overlayfs and many network file
@@ -71,8 +65,6 @@ impl DiskTraits {
             syncs: DiskJobs::new(SYNC_JOBS_MAX),
             repeated_syncs: DiskJobs::new(REPEATED_SYNCS_MAX),
             writes: CallQueue::new(cores.min(DISK_JOBS_MAX)),
-            uncached_writes: CallQueue::new(UNCACHED_WRITES_MAX),
-            write_backs: CallQueue::new(1),
             closes: CallQueue::new(1),
             reads_may_wait: AtomicBool::new(false),
         }
@@ -94,6 +86,10 @@ struct Opened {
     bypasses_cache: AtomicBool,
     /// The descriptor for all writes from then on, if the system gives one.
     uncached: OnceLock<Option<fs::File>>,
+    /// The write that the next sync makes. Workers take this lock, so no system call holds it.
+    deferred: Mutex<Option<FileWrite>>,
+    /// Held during that write, so that a second sync does not overtake it.
+    writing_deferred: Mutex<()>,
 }
 
 /// The result of a non-blocking read.
@@ -112,6 +108,8 @@ impl HostFile {
             was_synced_alone: AtomicBool::new(false),
             bypasses_cache: AtomicBool::new(false),
             uncached: OnceLock::new(),
+            deferred: Mutex::default(),
+            writing_deferred: Mutex::default(),
         }))
     }
 
@@ -130,10 +128,31 @@ impl HostFile {
         self.0.failed("sync", error)
     }
 
+    /// Whether the next sync has a write to make.
+    pub(crate) fn has_deferred(&self) -> bool {
+        locked(&self.0.deferred).is_some()
+    }
+
+    /// Makes that write. Blocks.
+    pub(crate) fn write_deferred(&self) -> io::Result<()> {
+        let _writing = locked(&self.0.writing_deferred);
+        let Some(write) = locked(&self.0.deferred).take() else {
+            return Ok(());
+        };
+
+        // It is not kept, because a node counts one descriptor for each open file.
+        let open = || system::current().open_uncached(self.file());
+        let uncached = write.is_uncached.then(open).flatten();
+        self.0
+            .write_all(uncached.as_ref(), write.offset, &write.pieces)
+    }
+
     /// Syncs data and length. Blocks. A failed sync is never repeated, not even after an interrupt,
     /// because the kernel may have dropped the dirty pages, and the next sync would then report
     /// success.
     pub(crate) fn sync(&self) -> io::Result<()> {
+        self.write_deferred()?;
+
         let _call = self.0.disk.work.syncs.begin(0);
         let synced = system::current().sync_data(self.file());
         synced.map_err(|error| self.failed_to_sync(error))
@@ -248,39 +267,51 @@ impl Opened {
         Ok(bytes)
     }
 
-    /// Writes all pieces. Blocks.
-    fn write_all(&self, offset: u64, pieces: &[Bytes]) -> io::Result<()> {
-        let bytes = pieces.iter().map(Bytes::len).sum();
-        let _call = self.disk.work.writes.begin(bytes);
-        if !self.bypasses_cache.load(Ordering::Relaxed) {
-            return self.write_cached(offset, pieces);
-        }
-
-        let open = || system::current().open_uncached(self.file());
-        self.write_uncached(self.uncached.get_or_init(open).as_ref(), offset, pieces)
-    }
-
-    /// Goes through the cache if there is no `descriptor` or no buffer, or if the device needs larger blocks.
-    fn write_uncached(
+    /// Writes all pieces. Blocks. They go through the cache if there is no `uncached` descriptor or no
+    /// buffer, or if the device needs larger blocks.
+    fn write_all(
         &self,
-        descriptor: Option<&fs::File>,
+        uncached: Option<&fs::File>,
         offset: u64,
         pieces: &[Bytes],
     ) -> io::Result<()> {
-        match descriptor.map(|file| uncached::write(file, offset, pieces)) {
+        let bytes = pieces.iter().map(Bytes::len).sum();
+        addressable(offset, bytes)?;
+
+        let _call = self.disk.work.writes.begin(bytes);
+        let written = match uncached.map(|file| uncached::write(file, offset, pieces)) {
             Some(Ok(())) => Ok(()),
             Some(Err(error)) if !matches!(error.kind(), InvalidInput | OutOfMemory) => Err(error),
             _ => self.write_cached(offset, pieces),
+        };
+        written.map_err(|error| self.failed("write", error))
+    }
+
+    /// The descriptor for writes after [`File::bypass_cache`]. Blocks.
+    fn bypass(&self) -> Option<&fs::File> {
+        if !self.bypasses_cache.load(Ordering::Relaxed) {
+            return None;
         }
+        let open = || system::current().open_uncached(self.file());
+        self.uncached.get_or_init(open).as_ref()
     }
 
     fn write_cached(&self, mut offset: u64, pieces: &[Bytes]) -> io::Result<()> {
         let filled = pieces.iter().filter(|piece| !piece.is_empty());
         let mut slices = Vec::from_iter(filled.map(|piece| IoSlice::new(piece)));
 
+        // Linux caches a file in units as large as its first writes. A file that was meant to bypass
+        // the cache is overwritten block by block, and each of those writes goes through its whole unit.
+        let wants_small_units = self.bypasses_cache.load(Ordering::Relaxed);
+        let count_max = if wants_small_units {
+            1
+        } else {
+            PIECES_A_WRITE_MAX
+        };
+
         let mut left = &mut slices[..];
         while !left.is_empty() {
-            let count = left.len().min(PIECES_A_WRITE_MAX);
+            let count = left.len().min(count_max);
             let written = retry_on_intr(|| pwritev(self.file(), &left[..count], offset))?;
             if written == 0 {
                 return Err(io::ErrorKind::WriteZero.into());
@@ -339,45 +370,21 @@ impl File for HostFile {
 
     fn write_at<'a>(&'a self, offset: u64, pieces: &'a [Bytes]) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(async move {
-            addressable(offset, pieces.iter().map(Bytes::len).sum())?;
-
-            let opened = &self.0;
-
-            // A committer writes its journal itself. It writes many segments at once, on all cores.
-            let bypasses_cache = opened.bypasses_cache.load(Ordering::Relaxed);
-            let written = if bypasses_cache && own_thread::may_block() {
-                opened.write_all(offset, pieces)
-            } else {
-                let file = opened.clone();
-                let pieces = pieces.to_vec();
-                let write = move || file.write_all(offset, &pieces);
-                opened.disk.writes.run(write).await
-            };
-            written.map_err(|error| opened.failed("write", error))
-        })
-    }
-
-    fn write_uncached_at<'a>(
-        &'a self,
-        offset: u64,
-        pieces: &'a [Bytes],
-    ) -> BoxFuture<'a, io::Result<()>> {
-        Box::pin(async move {
-            let bytes = pieces.iter().map(Bytes::len).sum();
-            addressable(offset, bytes)?;
+            if own_thread::may_block() {
+                return self.0.write_all(self.0.bypass(), offset, pieces);
+            }
 
             let opened = self.0.clone();
             let pieces = pieces.to_vec();
-            let write = move || {
-                let _call = opened.disk.work.writes.begin(bytes);
-
-                // It is not kept, because a node counts one descriptor for each open file.
-                let descriptor = system::current().open_uncached(opened.file());
-                opened.write_uncached(descriptor.as_ref(), offset, &pieces)
-            };
-            let written = self.0.disk.uncached_writes.run(write).await;
-            written.map_err(|error| self.0.failed("write", error))
+            let write = move || opened.write_all(opened.bypass(), offset, &pieces);
+            self.0.disk.writes.run(write).await
         })
+    }
+
+    fn write_with_sync<'a>(&'a self, write: FileWrite) -> BoxFuture<'a, io::Result<()>> {
+        let earlier = locked(&self.0.deferred).replace(write);
+        always!(earlier.is_none(), "a sync follows each such write");
+        Box::pin(async { Ok(()) })
     }
 
     fn reserve<'a>(&'a self, range: Range<u64>) -> BoxFuture<'a, io::Result<()>> {
@@ -447,20 +454,6 @@ impl File for HostFile {
         })
     }
 
-    fn start_write_back(&self, range: Range<u64>) {
-        if range.is_empty() {
-            return;
-        }
-
-        // A request that waits must not keep a descriptor open.
-        let file = Arc::downgrade(&self.0);
-        self.0.disk.write_backs.start(move || {
-            if let Some(opened) = file.upgrade() {
-                system::current().start_write_back(opened.file(), range);
-            }
-        });
-    }
-
     fn fd(&self) -> Option<BorrowedFd<'_>> {
         Some(self.file().as_fd())
     }
@@ -502,7 +495,7 @@ mod tests {
         let file = HostFile::new(file, "warm".to_owned(), Arc::new(DiskTraits::new()));
         let len = 1 << 20;
         let content = [Bytes::from(vec![1; len])];
-        file.0.write_all(0, &content).unwrap();
+        file.0.write_all(None, 0, &content).unwrap();
         file.sync().unwrap();
 
         let was_warm = file.is_warm(0, len);

@@ -29,7 +29,6 @@ mod signals;
 mod spellings;
 mod storage;
 mod stream;
-mod sync_choice;
 mod sync_group;
 mod system;
 mod uncached;
@@ -41,3 +40,9 @@ pub use lanes::{Host, HostOptions};
 pub use milena_runtime::{AllowList, ForbiddenPath, PathRules, Runtime};
 pub use signals::{ShutdownSignal, ShutdownSignals};
 pub use usage::{Usage, UsageReader};
+
+/// Takes `lock`, also after a panic of another thread, which an application may survive.
+fn locked<T>(lock: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    lock.lock()
+        .unwrap_or_else(std::sync::PoisonError::into_inner)
+}

@@ -3,14 +3,14 @@
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use bytes::Bytes;
 
-use crate::system;
+use crate::{locked, system};
 
 /// The most bytes of one system call. A commit may find the disk busy with that many.
-const BUFFER_BYTES: usize = 512 << 10;
+const BUFFER_BYTES: usize = 1 << 20;
 
 type Buffer = &'static mut [u8];
 
@@ -21,7 +21,7 @@ static BUFFERS: Mutex<Vec<Buffer>> = Mutex::new(Vec::new());
 pub(crate) fn write(file: &File, offset: u64, pieces: &[Bytes]) -> io::Result<()> {
     let buffer = take_buffer()?;
     let written = write_through(buffer, file, offset, pieces);
-    buffers().push(buffer);
+    locked(&BUFFERS).push(buffer);
     written
 }
 
@@ -47,15 +47,11 @@ fn write_through(
 }
 
 fn take_buffer() -> io::Result<Buffer> {
-    let mut buffers = buffers();
+    let mut buffers = locked(&BUFFERS);
     if buffers.is_empty() {
         // A disk takes contiguous memory faster than scattered pages.
         let page = system::current().huge_page()?;
         buffers.extend(page.chunks_mut(BUFFER_BYTES));
     }
     Ok(buffers.pop().expect("a page is not empty"))
-}
-
-fn buffers() -> MutexGuard<'static, Vec<Buffer>> {
-    BUFFERS.lock().unwrap_or_else(PoisonError::into_inner)
 }

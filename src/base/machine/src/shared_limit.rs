@@ -8,7 +8,7 @@ const SHARES: usize = 10;
 /// Counts what each user holds of something that cannot be taken back, such as a group.
 ///
 /// Any user may take what is free. Beyond the limit, each user still gets its *share*, a tenth of
-/// the limit, until the total is twice the limit.
+/// the limit, until the total is twice the limit. No user counts for more than the limit there.
 #[derive(Clone, Debug)]
 pub struct SharedLimit<User> {
     limit: usize,
@@ -47,8 +47,14 @@ impl<User: Ord + Clone> SharedLimit<User> {
 
         let held = self.held.get(user).copied().unwrap_or(0);
         let rest_of_share = (self.limit / SHARES).saturating_sub(held);
-        let below_ceiling = self.limit.saturating_mul(2).saturating_sub(self.total);
+        if rest_of_share <= free {
+            return free;
+        }
 
+        // One user can hold more than the limit if that was lowered, or if the user stands for all
+        // whose names were lost in a restart. That must not take the shares of the others away.
+        let counted: usize = self.held.values().map(|held| self.limit.min(*held)).sum();
+        let below_ceiling = self.limit.saturating_mul(2).saturating_sub(counted);
         free.max(rest_of_share.min(below_ceiling))
     }
 
@@ -94,5 +100,13 @@ mod tests {
         limit.release(&0, 4);
         assert_eq!(limit.room(&0), 0);
         assert_eq!(limit.room(&11), 4);
+    }
+
+    #[test]
+    fn a_user_far_above_the_limit_leaves_the_others_their_shares() {
+        let mut limit: SharedLimit<u8> = SharedLimit::new(100);
+        limit.take(&0, 500);
+        assert_eq!(limit.room(&0), 0);
+        assert_eq!(limit.room(&1), 10);
     }
 }

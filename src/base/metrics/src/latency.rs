@@ -41,6 +41,15 @@ impl Latency {
         self.0.total_micros.fetch_add(micros, Ordering::Relaxed);
     }
 
+    /// Counts all that `other` has counted so far.
+    pub fn add_all(&self, other: &Latency) {
+        for (sum, bucket) in self.0.buckets.iter().zip(&other.0.buckets) {
+            sum.fetch_add(bucket.load(Ordering::Relaxed), Ordering::Relaxed);
+        }
+        let micros = other.0.total_micros.load(Ordering::Relaxed);
+        self.0.total_micros.fetch_add(micros, Ordering::Relaxed);
+    }
+
     /// The number of durations so far.
     pub fn count(&self) -> u64 {
         let buckets = self.0.buckets.iter();

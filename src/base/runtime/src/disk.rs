@@ -182,15 +182,11 @@ pub trait File: Send + Sync + Any + fmt::Debug {
     /// Writes all `pieces` in order, starting at `offset`. After an error, any part of them may
     /// have been written.
     fn write_at<'a>(&'a self, offset: u64, pieces: &'a [Bytes]) -> BoxFuture<'a, Result<()>>;
-    /// Like [`File::write_at`], but past the page cache where the file system allows that. The write
-    /// must begin and end at multiples of [`UNCACHED_BLOCK`], and no other write to the file may run
-    /// meanwhile. It still needs a sync.
-    fn write_uncached_at<'a>(
-        &'a self,
-        offset: u64,
-        pieces: &'a [Bytes],
-    ) -> BoxFuture<'a, Result<()>> {
-        self.write_at(offset, pieces)
+    /// Like [`File::write_at`], but the next sync of this handle may make the write, and report its
+    /// error. That saves a change of threads. Until that sync has ended, the file must not be
+    /// changed otherwise, and the range must not be read.
+    fn write_with_sync<'a>(&'a self, write: FileWrite) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move { self.write_at(write.offset, &write.pieces).await })
     }
     /// Sets space aside, so that writes to `range` succeed even if the disk fills up. The length does
     /// not change, and [`File::set_len`] gives the space back. Fails with `Unsupported` if the file
@@ -210,9 +206,6 @@ pub trait File: Send + Sync + Any + fmt::Debug {
     fn set_modified<'a>(&'a self, _time: Timestamp) -> BoxFuture<'a, Result<()>> {
         Box::pin(async { Ok(()) })
     }
-    /// A hint that `range` will not change again, so that the disk may write it now. Only a sync
-    /// makes it durable, or reports that it could not be written.
-    fn start_write_back(&self, _range: Range<u64>) {}
     /// A promise that this handle will no longer read, and will write only pieces that are whole
     /// blocks of [`UNCACHED_BLOCK`] bytes. Its writes then bypass the page cache where they can.
     fn bypass_cache(&self) {}
@@ -233,6 +226,17 @@ pub trait File: Send + Sync + Any + fmt::Debug {
     }
     /// For downcasts in the implementation that created the file.
     fn as_any(&self) -> &dyn Any;
+}
+
+/// Bytes for [`File::write_with_sync`].
+pub struct FileWrite {
+    /// Where they begin.
+    pub offset: u64,
+    /// The bytes, in order.
+    pub pieces: Vec<Bytes>,
+    /// Whether they bypass the page cache where the file system allows that. Then they must begin and
+    /// end at multiples of [`UNCACHED_BLOCK`].
+    pub is_uncached: bool,
 }
 
 /// The beginning of a range of a file whose newest bytes may not be written yet.

@@ -13,6 +13,7 @@ mod meter;
 mod network;
 mod objects;
 mod off_lane;
+mod per_core;
 mod shared;
 mod signal;
 mod task;
@@ -28,7 +29,8 @@ use milena_types::Instant;
 pub use clock::Clock;
 pub use descriptors::{before_rewording, is_out_of_descriptors, reworded};
 pub use disk::{
-    Disk, Entry, EntryKind, File, Freeing, Located, Open, Sendable, Space, Storage, UNCACHED_BLOCK,
+    Disk, Entry, EntryKind, File, FileWrite, Freeing, Located, Open, Sendable, Space, Storage,
+    UNCACHED_BLOCK,
 };
 pub use entropy::Entropy;
 pub use meter::{DiskWork, Meter, MeteredCall, Reading};
@@ -39,6 +41,7 @@ pub use objects::{
     StoreErrorKind, StoreLocation, StoreResult, Upload,
 };
 pub use off_lane::{OffLane, Slot};
+pub use per_core::{Padded, PerCore};
 pub use shared::{Interleave, Shared};
 pub use signal::Signal;
 pub use task::{Lane, Task, TaskHandle, Tasks};

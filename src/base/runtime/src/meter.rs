@@ -40,6 +40,8 @@ pub struct Reading {
     pub fastest: Option<Duration>,
     /// For how long the long ones among them ran without the end of any other call.
     pub waited: Duration,
+    /// The longest of those waits.
+    pub longest_wait: Duration,
     /// For how long calls have been running by now without the end of any.
     pub stalled: Duration,
 }
@@ -127,7 +129,9 @@ impl Drop for MeteredCall {
             reading.calls += 1;
             reading.fastest = Some(reading.fastest.unwrap_or(took).min(took));
             if took >= LONG_CALL {
-                reading.waited += now.since(state.progress_at).min(took);
+                let wait = now.since(state.progress_at).min(took);
+                reading.waited += wait;
+                reading.longest_wait = reading.longest_wait.max(wait);
             }
 
             state.running -= 1;

@@ -3,8 +3,12 @@
 //! that the data is durable.
 //!
 //! Each route has a task: one syncs segments, and one the [`Journal`], if there is one. So a ticket
-//! in the journal never waits for the segments of other logs. This file is the shell: `commit_policy`
-//! chooses the route, and `commit_queue` forms the rounds.
+//! in the journal never waits for the segments of other logs. This file is the shell: `commit_queue`
+//! chooses the route and forms the rounds.
+//!
+//! While the journal syncs, a small ticket nearly always waits for its next round. So it is put on one
+//! of several *shelves*, and the queue takes all of them when a round ends. Otherwise every core would
+//! take the lock of the queue for each batch.
 //!
 //! After one failed sync the directory stays fenced: nothing is retried, and every later commit
 //! fails.
@@ -15,17 +19,19 @@ use std::time::Duration;
 use milena_metrics::{Latency, Metric, Report};
 use milena_probe::{buggify, reachable, sometimes};
 use milena_runtime::sync::oneshot;
-use milena_runtime::{Disk, Lane, Runtime, Shared, Signal, io};
+use milena_runtime::{Disk, Lane, Padded, Runtime, Shared, Signal, io};
 use milena_types::{Instant, LogEndOffset};
 
-use crate::commit_policy::{Policy, Route};
-use crate::commit_queue::{Queue, logs_of};
+use crate::commit_queue::{BULK_BYTES_MIN, Queue, Route, logs_of};
 use crate::commit_round::{Committed, Round, Work};
 use crate::journal::format::GroupBuilder;
-use crate::{Journal, SyncFailed, Unsynced};
+use crate::{CALM_AFTER, Journal, SyncFailed, Unsynced};
 
 /// The largest number of tickets in one round.
 const ROUND_TICKETS_MAX: usize = 4096;
+const SHELVES: usize = 16;
+/// An idle task gives back the memory of a larger group.
+const IDLE_BYTES_MAX: usize = 32 << 10;
 
 const FSYNC: Metric = Metric::histogram(
     "milena_fsync_seconds",
@@ -64,13 +70,19 @@ struct Parts {
     journal: Option<Journal>,
     /// `None` once a task has ended.
     state: Shared<Option<State>>,
+    /// A log always uses the same one, which keeps its tickets in order.
+    shelves: [Shelf; SHELVES],
     /// For each route: raised when its task may go on.
     wake: [Signal; 2],
     sync_times: Latency,
 }
 
+/// `None` while it is closed. It is opened and closed under the lock of the [`State`].
+type Shelf = Shared<Padded<Option<Vec<Work>>>>;
+
 struct State {
-    queue: Queue<Box<Work>>,
+    queue: Queue<Work>,
+    open_shelves: Vec<Shelf>,
     is_closed: bool,
     /// For each route. A sync on a disk that hangs never ends, so the histogram would not show it.
     running_since: [Option<Instant>; 2],
@@ -97,7 +109,8 @@ impl Committer {
             None => &[Route::Segments],
         };
         let state = State {
-            queue: Queue::new(journal.as_ref().map_or(Policy::new(0), Journal::policy)),
+            queue: Queue::new(journal.as_ref().map_or(0, Journal::commit_bytes_max)),
+            open_shelves: Vec::new(),
             is_closed: false,
             running_since: [None; 2],
             last_syncs: Default::default(),
@@ -108,6 +121,7 @@ impl Committer {
             disk,
             journal,
             state: rt.shared(Some(state)),
+            shelves: std::array::from_fn(|_| rt.shared(Padded(None))),
             wake: Default::default(),
             sync_times: Latency::default(),
         });
@@ -162,12 +176,25 @@ impl Committer {
             unsynced.entry = None;
         }
 
-        let log = unsynced.submission.writer();
-        let entry_bytes = unsynced.entry.is_some().then_some(unsynced.kept_bytes);
-        let mut work = Some(Box::new(Work { unsynced, done }));
+        let shelf = &parts.shelves[unsynced.submission.writer.id as usize % SHELVES];
+        let is_small = unsynced.entry.is_some() && unsynced.kept_bytes <= BULK_BYTES_MIN;
+        let mut work = Some(Work { unsynced, done });
+        if is_small {
+            shelf.with_now(|Padded(shelf)| shelf.as_mut().map(|open| open.extend(work.take())));
+        }
+        if work.is_none() {
+            return reachable!("committer: a ticket waited on a shelf");
+        }
+
         parts.change(|state| {
-            let work = work.take().expect("it is added once");
-            state.queue.add(log, entry_bytes, work);
+            // An earlier ticket of this log may be on its shelf.
+            if !is_small {
+                state.close_shelves();
+            }
+            state.add(work.take().expect("it is added once"));
+            if is_small && state.running_since[Route::Journal as usize].is_some() {
+                state.open(shelf);
+            }
         });
 
         if let Some(refused) = work {
@@ -194,6 +221,29 @@ impl Drop for Handle {
 }
 
 impl State {
+    fn add(&mut self, work: Work) {
+        let unsynced = &work.unsynced;
+        let log = unsynced.submission.writer.id;
+        let entry_bytes = unsynced.entry.is_some().then_some(unsynced.kept_bytes);
+        self.queue.add(log, entry_bytes, work);
+    }
+
+    /// Another log may have opened `shelf` a moment ago. Then it is listed twice, which does no harm.
+    fn open(&mut self, shelf: &Shelf) {
+        shelf.with_now(|Padded(shelf)| _ = shelf.get_or_insert_default());
+        self.open_shelves.push(shelf.clone());
+    }
+
+    /// Moves the tickets from all shelves to the queue.
+    fn close_shelves(&mut self) {
+        for shelf in std::mem::take(&mut self.open_shelves) {
+            let shelved = shelf.with_now(|Padded(shelf)| shelf.take());
+            for work in shelved.unwrap_or_default() {
+                self.add(work);
+            }
+        }
+    }
+
     /// Whether the task of `route` has a round to begin, or may end.
     fn may_go_on(&self, route: Route) -> bool {
         let is_done = self.is_closed && self.queue.is_empty();
@@ -221,11 +271,6 @@ impl Parts {
         }
     }
 
-    async fn until_ready(&self, route: Route) {
-        let may_go_on = || self.enter(|state| state.may_go_on(route)).unwrap_or(true);
-        self.wake[route as usize].until(may_go_on).await;
-    }
-
     fn error(&self, cause: &str) -> SyncFailed {
         SyncFailed {
             directory: self.disk.path().to_owned(),
@@ -245,11 +290,20 @@ struct Task {
 impl Task {
     async fn run(mut self) {
         while let Some(round) = self.next_round().await {
-            // Since this task woke up, a new ticket may have sent its only log to the other route.
-            if !round.tickets.is_empty() {
-                self.commit(round).await;
+            self.commit(round).await;
+            if self.builder.kept_bytes() > IDLE_BYTES_MAX && self.stays_idle().await {
+                self.builder = GroupBuilder::default();
             }
         }
+    }
+
+    /// Waits for work, and returns whether none has come for a while.
+    async fn stays_idle(&self) -> bool {
+        let parts = &self.parts;
+        let may_go_on = |state: &mut State| state.may_go_on(self.route);
+        let has_work = || parts.enter(may_go_on).unwrap_or(true);
+        let work = parts.wake[self.route as usize].until(has_work);
+        parts.runtime.timeout(CALM_AFTER, work).await.is_err()
     }
 
     /// Waits for the next round. `None` if there will be none.
@@ -262,98 +316,79 @@ impl Task {
             ROUND_TICKETS_MAX
         };
 
-        self.parts.until_ready(self.route).await;
+        let parts = &self.parts;
+        let mut tickets = Vec::new();
+        let has_begun = || {
+            let bytes_max = match (self.route, &parts.journal) {
+                (Route::Journal, Some(journal)) => journal.group_bytes(),
+                _ => u64::MAX,
+            };
+            let begin = |state: &mut State| {
+                if !state.may_go_on(self.route) {
+                    return false;
+                }
 
-        let bytes_max = match (self.route, &self.parts.journal) {
-            (Route::Journal, Some(journal)) => journal.group_bytes(),
-            _ => u64::MAX,
+                tickets = state.queue.begin_round(self.route, tickets_max, bytes_max);
+                state.running_since[self.route as usize] = Some(parts.runtime.clock.now());
+                sometimes!(
+                    "committer: both routes synced at once",
+                    !state.is_closed && state.running_since.iter().all(Option::is_some)
+                );
+                true
+            };
+            parts.enter(begin).unwrap_or(true)
         };
-        self.parts.enter(|state| {
-            if state.is_closed && state.queue.is_empty() {
-                return None;
-            }
-            let tickets = state.queue.begin_round(self.route, tickets_max, bytes_max);
-            Some(Round { tickets })
-        })?
+        parts.wake[self.route as usize].until(has_begun).await;
+        (!tickets.is_empty()).then_some(Round { tickets })
     }
 
     /// Syncs `round` and ends its tickets.
     async fn commit(&mut self, mut round: Round) {
-        let logs = logs_of(&round.tickets);
         if self.failed.is_none() {
             match self.sync(&mut round).await {
-                Ok(Some(took)) => self.learn(&round, logs.len(), took),
-                Ok(None) => {
+                Ok(true) => {}
+                Ok(false) => {
                     // Moved out only if there is a queue, so that no ticket is dropped under the lock.
-                    let tickets = &mut round.tickets;
-                    self.parts
-                        .change(|state| state.queue.divert_round(std::mem::take(tickets)));
-                    return;
+                    return self.parts.change(|state| {
+                        state.running_since[self.route as usize] = None;
+                        state.close_shelves();
+                        state.queue.divert_round(std::mem::take(&mut round.tickets));
+                    });
                 }
                 Err(error) => self.fail(&error),
             }
         }
 
-        // In this order, or the other task could end a later ticket of these logs first.
-        self.end(round);
-        self.parts.change(|state| state.queue.end_round(&logs));
-    }
-
-    /// Makes `round` durable, and returns how long that took. `None` if the journal has no room.
-    async fn sync(&mut self, round: &mut Round) -> io::Result<Option<Duration>> {
-        let parts = &self.parts;
-        let route = self.route;
-        let began = parts.runtime.clock.now();
-        parts.enter(|state| {
-            state.running_since[route as usize] = Some(began);
-            sometimes!(
-                "committer: both routes synced at once",
-                state.running_since.iter().all(Option::is_some)
-            );
-        });
-
-        let journal = parts.journal.as_ref();
-        let has_synced = match route {
-            Route::Journal => {
-                let journal = journal.expect("only a journal has this route");
-                round.sync_journal(journal, &mut self.builder).await
-            }
-            Route::Segments => round
-                .sync_segments(&parts.disk, journal)
-                .await
-                .map(|()| true),
-        };
-
-        let took = parts.runtime.clock.now().since(began);
-        let was_empty = matches!(has_synced, Ok(false));
-        parts.enter(|state| {
-            state.running_since[route as usize] = None;
-            if !was_empty {
-                state.last_syncs.rotate_right(1);
-                state.last_syncs[0] = took;
-                state.last_sync_ended = began.after(took);
-            }
-        });
-        if was_empty {
-            return Ok(None);
+        // The tickets end before the round, or the other task could end a later ticket of these logs first.
+        let now = self.parts.runtime.clock.now();
+        let logs = logs_of(&round.tickets);
+        match &self.failed {
+            Some(failed) => round.fail(failed),
+            None => round.succeed(self.route),
         }
 
-        parts.sync_times.observe(took);
-        has_synced.map(|_| Some(took))
+        self.parts.change(|state| {
+            let began = state.running_since[self.route as usize].take();
+            let took = now.since(began.expect("the round has begun"));
+            self.parts.sync_times.observe(took);
+            state.last_syncs.rotate_right(1);
+            state.last_syncs[0] = took;
+            state.last_sync_ended = now;
+            state.close_shelves();
+            state.queue.note_sync(self.route, logs.len(), took);
+            state.queue.end_round(&logs);
+        });
     }
 
-    /// Tells the policy what `round` has cost.
-    fn learn(&self, round: &Round, logs: usize, took: Duration) {
-        let Some(journal) = &self.parts.journal else {
-            return;
-        };
-
-        let bytes = round.bytes();
-        let policy = journal.change_policy(|policy| match self.route {
-            Route::Journal => policy.note_journal(bytes, took),
-            Route::Segments => policy.note_segments(logs, bytes, took),
-        });
-        self.parts.enter(|state| state.queue.set_policy(policy));
+    /// Makes `round` durable. Returns false if the journal has no room.
+    async fn sync(&mut self, round: &mut Round) -> io::Result<bool> {
+        match (self.route, self.parts.journal.as_ref()) {
+            (Route::Journal, Some(journal)) => round.sync_journal(journal, &mut self.builder).await,
+            (_, journal) => round
+                .sync_segments(&self.parts.disk, journal)
+                .await
+                .map(|()| true),
+        }
     }
 
     fn fail(&mut self, error: &io::Error) {
@@ -365,19 +400,15 @@ impl Task {
         );
         self.failed = Some(self.parts.error(&error.to_string()));
     }
-
-    fn end(&self, round: Round) {
-        match &self.failed {
-            Some(failed) => round.fail(failed),
-            None => round.succeed(self.route),
-        }
-    }
 }
 
 impl Drop for Task {
     /// If the node stops, the tickets that wait are lost. They are dropped outside the lock, because
     /// their callbacks may hold the last handle.
     fn drop(&mut self) {
-        drop(self.parts.state.with_now(Option::take));
+        let state = self.parts.state.with_now(Option::take);
+        if let Some(mut state) = state {
+            state.close_shelves();
+        }
     }
 }

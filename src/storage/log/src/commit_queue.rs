@@ -7,13 +7,34 @@
 //! - An entry is written only when all that precedes it is durable: the earlier bytes, and the names
 //!   of its segment and its marker.
 //! - A sync of a log's segments covers all its entries, so the journal may forget them.
+//!
+//! The journal saves a log the sync of its segment, and costs it a second write of its bytes. That
+//! write matters only if the disk is the limit, and then a backlog forms. So during a backlog, logs
+//! with many bytes sync their segments. Both routes are equally durable.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 use milena_probe::always;
 
-use crate::commit_policy::{Policy, Route};
 use crate::journal::format::BLOCK;
+
+/// Tickets with this many bytes are a backlog.
+const BACKLOG_BYTES: u64 = 600 << 10;
+/// The bytes that are worth a sync of their own, for each microsecond that a sync takes.
+const BULK_BYTES_A_MICROSECOND: u64 = 32;
+/// Fewer bytes never are. A sync for each batch of the usual 16 KiB can use up the operations of a disk,
+/// and would then keep up the very backlog that made the logs leave the journal.
+pub(crate) const BULK_BYTES_MIN: u64 = 8 * BLOCK;
+
+/// How tickets become durable.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Route {
+    /// Their bytes are copied to the journal, and one sync covers them all.
+    Journal,
+    /// Their own files are synced.
+    Segments,
+}
 
 /// A submitted ticket.
 pub(crate) struct Ticket<T> {
@@ -27,7 +48,15 @@ pub(crate) struct Ticket<T> {
 
 /// The tickets of one log directory.
 pub(crate) struct Queue<T> {
-    policy: Policy,
+    /// No log sends more bytes to the journal in one round.
+    log_bytes_max: u64,
+    /// The same during a backlog.
+    bulk_bytes: u64,
+    /// The sum of [`QueuedLog::bytes`].
+    bytes: u64,
+    /// The recent peak of `bytes`. It fades with each round, so that a backlog outlasts the moment in
+    /// which all producers have their replies.
+    peak_bytes: u64,
     /// The logs with tickets that have not ended.
     logs: BTreeMap<u64, QueuedLog<T>>,
     /// For each route, the logs that wait for it, by the number of their oldest ticket.
@@ -39,6 +68,8 @@ struct QueuedLog<T> {
     /// Those that are in no round, oldest first.
     tickets: VecDeque<Ticket<T>>,
     is_in_round: bool,
+    /// The bytes of its entries, including those in a round.
+    bytes: u64,
 }
 
 impl<T> QueuedLog<T> {
@@ -49,9 +80,12 @@ impl<T> QueuedLog<T> {
 }
 
 impl<T> Queue<T> {
-    pub fn new(policy: Policy) -> Queue<T> {
+    pub fn new(log_bytes_max: u64) -> Queue<T> {
         Queue {
-            policy,
+            log_bytes_max,
+            bulk_bytes: log_bytes_max,
+            bytes: 0,
+            peak_bytes: 0,
             logs: BTreeMap::new(),
             ready: Default::default(),
             tickets_ever: 0,
@@ -68,19 +102,32 @@ impl<T> Queue<T> {
         !self.ready[route as usize].is_empty()
     }
 
-    /// Replaces the policy for later choices.
-    pub fn set_policy(&mut self, policy: Policy) {
-        self.policy = policy;
+    /// Learns what the sync of one log costs, from a round of `logs` logs.
+    pub fn note_sync(&mut self, route: Route, logs: usize, took: Duration) {
+        let worth = took.as_micros() as u64 * BULK_BYTES_A_MICROSECOND;
+        let measured = match route {
+            // A large group is slow even if syncs are fast.
+            Route::Journal => worth.min(self.bulk_bytes),
+            // One pause of the disk only doubles it.
+            Route::Segments => (worth / logs as u64).min(2 * self.bulk_bytes),
+        };
+        self.bulk_bytes = measured.max(BULK_BYTES_MIN).min(self.log_bytes_max);
+        self.peak_bytes -= self.peak_bytes / 16;
     }
 
     /// Adds the newest ticket of `log`.
     pub fn add(&mut self, log: u64, entry_bytes: Option<u64>, work: T) {
+        let bytes = entry_bytes.unwrap_or(0);
         self.tickets_ever += 1;
+        self.bytes += bytes;
+        self.peak_bytes = self.peak_bytes.max(self.bytes);
 
         let queued = self.logs.entry(log).or_insert_with(|| QueuedLog {
             tickets: VecDeque::with_capacity(1),
             is_in_round: false,
+            bytes: 0,
         });
+        queued.bytes += bytes;
         queued.tickets.push_back(Ticket {
             number: self.tickets_ever,
             log,
@@ -128,10 +175,14 @@ impl<T> Queue<T> {
     }
 
     /// Lets the `logs` of a round go on. Their tickets in it must have ended.
-    pub fn end_round(&mut self, logs: &BTreeSet<u64>) {
+    pub fn end_round(&mut self, logs: &[u64]) {
         for log in logs {
             let queued = self.logs.get_mut(log).expect("it is in a round");
             queued.is_in_round = false;
+            let waiting = queued.entry_bytes().unwrap_or(0);
+            self.bytes = self.bytes - queued.bytes + waiting;
+            queued.bytes = waiting;
+
             if queued.tickets.is_empty() {
                 self.logs.remove(log);
             } else {
@@ -153,9 +204,15 @@ impl<T> Queue<T> {
 
     fn choose_route(&mut self, log: u64) {
         let queued = &self.logs[&log];
+        let has_backlog = self.peak_bytes >= BACKLOG_BYTES;
+        let limit = if has_backlog {
+            self.bulk_bytes
+        } else {
+            self.log_bytes_max
+        };
         let route = match queued.entry_bytes() {
-            Some(bytes) => self.policy.route(bytes, self.logs.len()),
-            None => Route::Segments,
+            Some(bytes) if bytes <= limit => Route::Journal,
+            _ => Route::Segments,
         };
 
         let oldest = queued.tickets[0].number;
@@ -167,8 +224,11 @@ impl<T> Queue<T> {
 }
 
 /// The logs that have a ticket in `round`.
-pub(crate) fn logs_of<T>(round: &[Ticket<T>]) -> BTreeSet<u64> {
-    round.iter().map(|ticket| ticket.log).collect()
+pub(crate) fn logs_of<T>(round: &[Ticket<T>]) -> Vec<u64> {
+    let mut logs = Vec::from_iter(round.iter().map(|ticket| ticket.log));
+    logs.sort_unstable();
+    logs.dedup();
+    logs
 }
 
 #[cfg(test)]
@@ -179,15 +239,29 @@ mod tests {
 
     #[test]
     fn a_backlog_stays_with_the_journal_and_a_small_writer_passes_it() {
-        let mut queue = Queue::new(Policy::new(1 << 20));
+        let mut queue = Queue::new(1 << 20);
         for log in 0..4 {
             queue.add(log, Some(50_000), ());
         }
         queue.add(4, Some(100), ());
 
         let mut next_round = || logs_of(&queue.begin_round(Route::Journal, 100, 100_000));
-        assert_eq!(next_round(), [0, 1, 4].into());
-        assert_eq!(next_round(), [2, 3].into());
+        assert_eq!(next_round(), [0, 1, 4]);
+        assert_eq!(next_round(), [2, 3]);
+    }
+
+    #[test]
+    fn bulk_is_written_once_during_a_backlog_unless_syncs_are_slow() {
+        for (logs, sync_ms, is_written_once) in [(4, 1, false), (40, 1, true), (40, 10, false)] {
+            let mut queue = Queue::new(1 << 20);
+            for took_ms in [0, sync_ms, sync_ms, sync_ms] {
+                queue.note_sync(Route::Segments, 1, Duration::from_millis(took_ms));
+            }
+            for log in 0..logs {
+                queue.add(log, Some(64 << 10), ());
+            }
+            assert_eq!(queue.is_ready(Route::Segments), is_written_once);
+        }
     }
 
     proptest! {
@@ -195,7 +269,7 @@ mod tests {
         fn each_ticket_ends_once_and_in_the_order_of_its_log(
             steps in prop::collection::vec((0..6, 0..3usize, prop::option::of(1..6000u64)), 0..100),
         ) {
-            let mut queue = Queue::new(Policy::new(8000));
+            let mut queue = Queue::new(8000);
             let mut pending: [VecDeque<usize>; 3] = Default::default();
             let mut rounds: [Vec<Ticket<usize>>; 2] = Default::default();
 

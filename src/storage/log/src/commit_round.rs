@@ -1,7 +1,7 @@
 //! One round of the group commit: the tickets that end together. They become durable either by one
 //! group in the journal, or by a sync of their own files.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures_util::future::join_all;
@@ -9,8 +9,7 @@ use milena_probe::always;
 use milena_runtime::{Disk, io};
 use milena_types::LogEndOffset;
 
-use crate::commit_policy::Route;
-use crate::commit_queue::Ticket;
+use crate::commit_queue::{Route, Ticket};
 use crate::journal::Journaled;
 use crate::journal::format::GroupBuilder;
 use crate::{Journal, SyncFailed, Unsynced};
@@ -29,15 +28,10 @@ pub(crate) struct Work {
 
 /// Tickets in the order of submission.
 pub(crate) struct Round {
-    pub tickets: Vec<Ticket<Box<Work>>>,
+    pub tickets: Vec<Ticket<Work>>,
 }
 
 impl Round {
-    /// The bytes that its logs had kept for the journal.
-    pub fn bytes(&self) -> u64 {
-        self.unsynced().map(|ticket| ticket.kept_bytes).sum()
-    }
-
     /// Writes the entries to `journal` as one group, and syncs it. Returns false if there is no room.
     pub async fn sync_journal(
         &mut self,
@@ -47,17 +41,11 @@ impl Round {
         for Ticket { work, .. } in &mut self.tickets {
             let unsynced = &mut work.unsynced;
             let entry = unsynced.entry.take().expect("its route is the journal");
-            builder.add(unsynced.submission.dir(), &entry.place, &entry.pieces);
+            builder.add(&unsynced.submission.writer.dir, &entry.place, &entry.pieces);
         }
 
-        let Some(end) = journal.write(builder).await? else {
-            return Ok(false);
-        };
-        journal.sync().await?;
-
-        // before the tickets end, because then their logs may leave the journal
-        journal.note_group(end, self.unsynced().map(journaled));
-        Ok(true)
+        let tickets = self.unsynced().map(journaled).collect();
+        journal.commit(builder, tickets).await
     }
 
     /// Syncs the files, and then the directories that contain them.
@@ -70,9 +58,12 @@ impl Round {
         // nothing
         let mut seen = BTreeSet::new();
         let mut files = Vec::new();
+        let mut writers = BTreeMap::new();
         let mut dirs = BTreeSet::new();
         for Ticket { work, .. } in &mut self.tickets {
             work.unsynced.entry = None;
+            let writer = &work.unsynced.submission.writer;
+            writers.insert(writer.id, writer.clone());
             for file in &work.unsynced.files {
                 let address = Arc::as_ptr(file).cast::<()>() as usize;
                 if seen.insert(address) {
@@ -83,11 +74,14 @@ impl Round {
         }
 
         if let Some(journal) = journal {
-            let logs = self
-                .unsynced()
-                .map(|ticket| ticket.submission.dir().clone())
-                .collect();
-            journal.turn_of(logs).await.sync(&files).await?;
+            let mut turns = Vec::new();
+            for writer in writers.values() {
+                turns.push(writer.turn.lock().await);
+            }
+            journal.sync_logs(&files).await?;
+
+            // None of them got an entry meanwhile, because a log is in one round at a time.
+            journal.forget(writers.keys().copied());
         } else {
             let results = disk.sync_many(&files).await;
             always!(results.len() == files.len(), "one result per file");
@@ -101,10 +95,6 @@ impl Round {
                 result?;
             }
         }
-
-        if let Some(journal) = journal {
-            journal.note_segments(self.unsynced().map(|ticket| ticket.submission.writer()));
-        }
         Ok(())
     }
 
@@ -114,8 +104,10 @@ impl Round {
             let Unsynced {
                 submission, end, ..
             } = work.unsynced;
-            let synced_end = (route == Route::Segments).then_some(end.offset());
-            submission.committed(synced_end);
+            if route == Route::Segments {
+                submission.writer.raise(end.offset());
+            }
+            submission.committed();
             (work.done)(Ok(end));
         }
     }
@@ -123,7 +115,8 @@ impl Round {
     /// Ends the tickets with an error. That fences the directory, so the other route fails too.
     pub fn fail(self, failed: &SyncFailed) {
         for Ticket { work, .. } in self.tickets {
-            work.unsynced.submission.failed(&failed.cause);
+            work.unsynced.submission.writer.points.fence(&failed.cause);
+            drop(work.unsynced);
             (work.done)(Err(failed.clone()));
         }
     }
@@ -133,14 +126,13 @@ impl Round {
     }
 }
 
-/// The writer of a ticket, and what the journal must sync for it later.
-fn journaled(ticket: &Unsynced) -> (u64, Journaled) {
+/// What the journal must sync for `ticket` later.
+fn journaled(ticket: &Unsynced) -> Journaled {
     always!(ticket.files.len() == 1, "an entry is for one segment");
-    let journaled = Journaled {
-        dir: ticket.submission.dir().clone(),
+    Journaled {
+        writer: ticket.submission.writer.clone(),
         segment: ticket.files[0].clone(),
         end: ticket.end.offset(),
         bytes: ticket.kept_bytes,
-    };
-    (ticket.submission.writer(), journaled)
+    }
 }

@@ -73,7 +73,6 @@
 mod audit;
 pub mod clean;
 mod commit;
-mod commit_policy;
 mod commit_queue;
 mod commit_round;
 mod config;

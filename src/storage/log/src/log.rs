@@ -85,8 +85,8 @@ pub(crate) struct Journaling {
     pub kept: Option<Kept>,
     /// As [`Log::allow_tail`].
     pub allows_tail: bool,
-    /// False once the file system has said that it cannot reserve space.
-    pub can_reserve: bool,
+    /// The end of [`Log::write_through`].
+    pub no_tail_until: Instant,
     /// While there is no tail: what was appended since the last pause, and when.
     pub recent_bytes: u64,
     pub last_append: Instant,
@@ -288,7 +288,19 @@ impl Log {
 
     /// An immutable view of the log for readers. It is cheap to create.
     pub fn view(&self) -> Arc<LogView> {
-        Arc::new(LogView {
+        Arc::new(self.unshared_view())
+    }
+
+    /// Replaces `view` with a current one, in the same memory if no reader holds it.
+    pub fn renew_view(&self, view: &mut Arc<LogView>) {
+        match Arc::get_mut(view) {
+            Some(unused) => *unused = self.unshared_view(),
+            None => *view = self.view(),
+        }
+    }
+
+    fn unshared_view(&self) -> LogView {
+        LogView {
             rolled: self.rolled.clone(),
             active: self.active.clone(),
             epochs: self.epochs.clone(),
@@ -299,7 +311,7 @@ impl Log {
             local_start: self.start,
             log_start_offset: self.log_start_offset(),
             log_end_offset: self.log_end_offset(),
-        })
+        }
     }
 
     /// A ticket for everything that was appended since the previous one; `None` if that is nothing.

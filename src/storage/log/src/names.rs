@@ -19,6 +19,8 @@ pub const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
 pub const LOG_STARTS: &str = "log-start-offset-checkpoint";
 /// The file with the high watermarks, at the root of the log directory.
 pub const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
+/// A checkpoint with leader epochs in the place of offsets, which only a sidelined broker writes.
+pub const SIDELINED_EPOCHS: &str = ".milena-sidelined-epochs";
 /// The replicas that are moving to another log directory. Kafka ignores this file.
 pub const REPLICA_MOVES: &str = ".milena-moves";
 /// The file with the offsets up to which each log was cleaned, at the root of the log directory.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use milena_probe::sometimes;
-use milena_runtime::{BoxFuture, File, Sendable, io};
+use milena_runtime::{BoxFuture, File, FileWrite, Sendable, io};
 use milena_types::Timestamp;
 
 use crate::directory::Directory;
@@ -49,14 +49,10 @@ impl File for Handle {
         })
     }
 
-    fn write_uncached_at<'a>(
-        &'a self,
-        offset: u64,
-        pieces: &'a [Bytes],
-    ) -> BoxFuture<'a, io::Result<()>> {
+    fn write_with_sync<'a>(&'a self, write: FileWrite) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(async move {
             let access = self.access(Purpose::Write).await?;
-            access.file.write_uncached_at(offset, pieces).await
+            access.file.write_with_sync(write).await
         })
     }
 
@@ -93,13 +89,6 @@ impl File for Handle {
             let access = self.access(Purpose::Write).await?;
             access.file.set_modified(time).await
         })
-    }
-
-    fn start_write_back(&self, range: Range<u64>) {
-        // a file that was closed has been synced
-        if let Ok(access) = self.entry.access(Purpose::Read) {
-            access.file.start_write_back(range);
-        }
     }
 
     fn fd(&self) -> Option<BorrowedFd<'_>> {

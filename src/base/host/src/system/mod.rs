@@ -46,9 +46,6 @@ pub(crate) trait System: Sync {
     /// the system cannot tell.
     fn read_cached(&self, file: &File, offset: u64, buffer: &mut [u8]) -> Result<usize, Errno>;
 
-    /// Lets the disk write `range` now. The next sync reports a failure.
-    fn start_write_back(&self, file: &File, range: Range<u64>);
-
     /// Allocates the blocks of `range` without changing the length. Blocks.
     fn reserve(&self, _file: &File, _range: Range<u64>) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())

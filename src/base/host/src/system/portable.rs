@@ -3,7 +3,6 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::ops::Range;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::Path;
 use std::sync::Arc;
@@ -36,8 +35,6 @@ impl System for Portable {
     fn read_cached(&self, _: &File, _: u64, _: &mut [u8]) -> Result<usize, Errno> {
         Err(Errno::NOSYS)
     }
-
-    fn start_write_back(&self, _: &File, _: Range<u64>) {}
 
     fn is_open_only_here(&self, _: &File) -> bool {
         false

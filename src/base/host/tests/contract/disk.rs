@@ -223,8 +223,13 @@ fn writes_past_the_cache_replace_what_was_cached_and_reserved_space_has_no_lengt
         }
         assert_eq!(file.len().await.unwrap(), 5000);
 
-        let pieces = [content.slice(4096..4099), content.slice(4099..)];
-        file.write_uncached_at(4096, &pieces).await.unwrap();
+        let write = milena_runtime::FileWrite {
+            offset: 4096,
+            pieces: vec![content.slice(4096..4099), content.slice(4099..)],
+            is_uncached: true,
+        };
+        file.write_with_sync(write).await.unwrap();
+        disk.sync(&file).await.unwrap();
 
         let mut read = vec![0; 1 << 20];
         let len = file.read_up_to_at(0, &mut read).await.unwrap();

@@ -6,7 +6,7 @@
 //! for the disk. The file is written under a second lock, from a copy. Only `lower` and `flush`
 //! wait for it.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -28,6 +28,7 @@ const NOTHING_IS_CLEAN: &str = "compacted logs are cleaned from their start agai
 pub struct RecoveryPoints(Arc<Parts>);
 
 struct Parts {
+    runtime: Runtime,
     disk: Arc<dyn Disk>,
     state: Shared<State>,
     /// Held while the file is written.
@@ -46,8 +47,8 @@ pub(crate) struct State {
     points: BTreeMap<String, Offset>,
     /// The highest values that the file may have.
     written: BTreeMap<String, Offset>,
-    /// The pending syncs of the writers of open logs.
-    pub(crate) writers: BTreeMap<String, PendingSyncs>,
+    /// For each open log, the writer that may raise its recovery point.
+    pub(crate) writers: BTreeMap<Arc<str>, u64>,
     /// The number of writers so far, which is the id of the newest one.
     pub(crate) writers_ever: u64,
     /// Whether a write of the file did not succeed, so that the file may have lower values than
@@ -58,18 +59,6 @@ pub(crate) struct State {
     /// Whether the previous process shut down cleanly, and which logs were opened since then.
     was_clean: bool,
     opened: BTreeSet<String>,
-}
-
-/// The pending syncs of a log's writer.
-#[derive(Debug)]
-pub(crate) struct PendingSyncs {
-    pub(crate) writer: u64,
-    /// The numbers of the submissions that have not ended, oldest first.
-    pub(crate) taken: VecDeque<u64>,
-    /// The number of submissions so far, which is the number of the newest one.
-    pub(crate) taken_ever: u64,
-    /// The reason why a submission is not known to be synced.
-    pub(crate) lost: Option<String>,
 }
 
 impl fmt::Debug for RecoveryPoints {
@@ -125,13 +114,14 @@ impl RecoveryPoints {
 
         let otherwise = "logs start at their first segment, so deleted records may be served again";
         Ok(RecoveryPoints(Arc::new(Parts {
+            runtime: rt.clone(),
             disk: disk.clone(),
             state: rt.shared(state),
             writing: Mutex::default(),
             log_starts: OffsetCheckpoint::load(rt, disk, LOG_STARTS, otherwise).await?,
             cleaned: OffsetCheckpoint::load(rt, disk, CLEANER_OFFSETS, NOTHING_IS_CLEAN).await?,
             deletion_queue: DeletionQueue::new(rt, disk),
-            reserve: Reserve::new(rt, disk),
+            reserve: Reserve::new(disk),
             was_lost,
         })))
     }
@@ -288,6 +278,14 @@ impl RecoveryPoints {
     /// The reason why the directory is fenced, if it is.
     pub fn fenced(&self) -> Option<String> {
         self.enter(|state| state.fenced.clone())
+    }
+
+    pub(crate) fn disk(&self) -> &Arc<dyn Disk> {
+        &self.0.disk
+    }
+
+    pub(super) fn runtime(&self) -> &Runtime {
+        &self.0.runtime
     }
 
     pub(crate) fn enter<T>(&self, enter: impl FnOnce(&mut State) -> T) -> T {

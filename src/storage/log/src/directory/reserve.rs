@@ -5,12 +5,13 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::{BufMut, Bytes};
 use milena_machine::mix_bits;
 use milena_probe::{always, reachable, sometimes};
 use milena_runtime::sync::Mutex;
-use milena_runtime::{Disk, File, Open, Runtime, Shared, io};
+use milena_runtime::{Disk, File, Open, io};
 
 use crate::is_no_space;
 
@@ -35,54 +36,48 @@ enum State {
 #[derive(Clone)]
 pub struct Reserve {
     disk: Arc<dyn Disk>,
-    state: Shared<State>,
     /// Held while the file is created or removed.
-    changing: Arc<Mutex<()>>,
+    state: Arc<Mutex<State>>,
+    /// Every append asks this, so it takes no lock.
+    is_released: Arc<AtomicBool>,
 }
 
 impl fmt::Debug for Reserve {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "Reserve({} {:?})",
-            self.disk.path(),
-            self.state.with_now(|state| *state)
-        )
+        write!(f, "Reserve({})", self.disk.path())
     }
 }
 
 impl Reserve {
     /// The reserve of a directory before [`Reserve::fill`] is called: nothing is read-only, and
     /// there is nothing to release.
-    pub fn new(rt: &Runtime, disk: &Arc<dyn Disk>) -> Reserve {
+    pub fn new(disk: &Arc<dyn Disk>) -> Reserve {
         Reserve {
             disk: disk.clone(),
-            state: rt.shared(State::None),
-            changing: Arc::default(),
+            state: Arc::new(Mutex::new(State::None)),
+            is_released: Arc::default(),
         }
     }
 
     /// Whether the disk was full and may still be. Then only data that the cluster cannot work
     /// without may be written.
     pub fn is_released(&self) -> bool {
-        self.state.with_now(|state| *state == State::Released)
+        self.is_released.load(Ordering::Acquire)
     }
 
     /// Creates the file if it is missing and the disk has at least twice its size free. Returns
     /// whether the file exists. Fails if the disk does.
     pub async fn fill(&self) -> io::Result<bool> {
-        let _changing = self.changing.lock().await;
-        if self.state.with(|state| *state == State::Held).await {
+        let mut state = self.state.lock().await;
+        if *state == State::Held {
             return Ok(true);
         }
 
         let made = self.make().await;
         let held = matches!(made, Ok(true));
         let after = if held { State::Held } else { State::Released };
-        let before = self
-            .state
-            .with(|state| std::mem::replace(state, after))
-            .await;
+        let before = std::mem::replace(&mut *state, after);
+        self.is_released.store(!held, Ordering::Release);
 
         let directory = self.disk.path();
         match before {
@@ -101,8 +96,8 @@ impl Reserve {
 
     /// Deletes the file because the disk is full. Returns whether that released any space.
     pub async fn release(&self) -> bool {
-        let _changing = self.changing.lock().await;
-        if self.state.with(|state| *state != State::Held).await {
+        let mut state = self.state.lock().await;
+        if *state != State::Held {
             return false;
         }
 
@@ -112,7 +107,8 @@ impl Reserve {
             "the disk is full: topics are read-only until there is space; free some, or shorten \
              the retention of topics"
         );
-        self.state.with(|state| *state = State::Released).await;
+        *state = State::Released;
+        self.is_released.store(true, Ordering::Release);
 
         match self.disk.remove(RESERVE).await {
             Ok(()) => true,
@@ -137,8 +133,8 @@ impl Reserve {
     /// without taking any space. Does nothing while there is no reserve.
     pub async fn probe(&self) -> io::Result<()> {
         // An open file would keep its space after a release.
-        let _changing = self.changing.lock().await;
-        if self.state.with(|state| *state != State::Held).await {
+        let state = self.state.lock().await;
+        if *state != State::Held {
             return Ok(());
         }
 

@@ -4,106 +4,97 @@
 //! recovery point of the log never rises again.
 
 use std::collections::VecDeque;
-use std::fmt;
 use std::sync::Arc;
 
 use milena_probe::always;
-use milena_runtime::io;
+use milena_runtime::sync::Mutex;
+use milena_runtime::{Shared, io};
 use milena_types::Offset;
 
-use super::recovery_points::{PendingSyncs, State};
+use super::recovery_points::State;
 use crate::{LogError, RecoveryPoints};
 
 /// A log's writer, registered with the recovery points until it is dropped.
-pub(crate) struct Writer {
-    points: RecoveryPoints,
-    dir: Arc<str>,
-    id: u64,
-}
+pub(crate) struct Writer(pub Arc<Registration>);
 
 /// A submission, until its commit ends.
+#[derive(Debug)]
 pub(crate) struct Submission {
-    points: RecoveryPoints,
-    dir: Arc<str>,
-    writer: u64,
-    number: u64,
-    is_settled: bool,
+    pub writer: Arc<Registration>,
+    /// `None` once it is committed.
+    number: Option<u64>,
+}
+
+/// What a writer and its submissions share.
+#[derive(Debug)]
+pub(crate) struct Registration {
+    pub points: RecoveryPoints,
+    pub dir: Arc<str>,
+    /// Tells it from all other writers of the log directory, even earlier ones of the same log.
+    pub id: u64,
+    /// Held while the files of the log are synced (rule 5 of the journal).
+    pub turn: Mutex<()>,
+    /// The numbers of the submissions that have not ended, oldest first.
+    pending: Shared<VecDeque<u64>>,
 }
 
 impl Writer {
     /// Registers a new writer of the log in `dir`. Pending syncs of an earlier writer no longer
     /// count.
     pub(crate) fn new(points: RecoveryPoints, dir: &str) -> Writer {
+        let dir: Arc<str> = dir.into();
         let id = points.enter(|state| {
             state.writers_ever += 1;
-            let writer = state.writers_ever;
-            let syncs = PendingSyncs {
-                writer,
-                taken: VecDeque::new(),
-                taken_ever: 0,
-                lost: None,
-            };
-            state.writers.insert(dir.to_owned(), syncs);
-            writer
+            state.writers.insert(dir.clone(), state.writers_ever);
+            state.writers_ever
         });
 
-        Writer {
+        let pending = points.runtime().shared(VecDeque::new());
+        Writer(Arc::new(Registration {
             points,
-            dir: dir.into(),
+            dir,
             id,
-        }
+            turn: Mutex::new(()),
+            pending,
+        }))
     }
 
     /// The recovery points of the log directory.
     pub(crate) fn points(&self) -> &RecoveryPoints {
-        &self.points
-    }
-
-    /// Tells it from all other writers of the log directory, even earlier ones of the same log.
-    pub(crate) fn id(&self) -> u64 {
-        self.id
+        &self.0.points
     }
 
     /// Registers a new submission.
     pub(crate) fn submit(&self) -> Submission {
-        let number = self.enter(|syncs| {
-            syncs.taken_ever += 1;
-            syncs.taken.push_back(syncs.taken_ever);
-            syncs.taken_ever
+        let number = self.0.pending.with_now(|pending| {
+            let number = pending.back().map_or(0, |newest| newest + 1);
+            pending.push_back(number);
+            Some(number)
         });
-
-        Submission {
-            points: self.points.clone(),
-            dir: self.dir.clone(),
-            writer: self.id,
-            number: number.unwrap_or_default(),
-            is_settled: false,
-        }
+        let writer = self.0.clone();
+        Submission { writer, number }
     }
 
     /// The number of submissions that have not ended.
     pub(crate) fn pending(&self) -> usize {
-        self.enter(|syncs| syncs.taken.len()).unwrap_or_default()
+        self.0.pending.with_now(|pending| pending.len())
     }
 
     /// Fails unless all submissions were synced, and no sync in the directory failed.
     pub(crate) fn check_no_pending_syncs(&self) -> Result<(), LogError> {
-        let fenced = self.points.fenced();
-        let (pending, lost) = match self.enter(|syncs| (syncs.taken.len(), syncs.lost.clone())) {
-            Some(known) => known,
-            None => (0, Some("another writer opened it".to_owned())),
-        };
+        // This comes first, because a submission records its outcome before it ends.
+        let is_pending = self.pending() > 0;
 
-        if let Some(cause) = lost.or(fenced) {
-            return Err(LogError::Fenced {
-                dir: self.dir.to_string(),
-                cause,
-            });
+        let dir = self.0.dir.to_string();
+        if let Some(cause) = self.0.points.fenced() {
+            return Err(LogError::Fenced { dir, cause });
         }
-        if pending > 0 {
-            return Err(LogError::SyncPending {
-                dir: self.dir.to_string(),
-            });
+        if !self.0.if_registered(|_| ()) {
+            let cause = "a pending sync was dropped, or another writer opened it".to_owned();
+            return Err(LogError::Fenced { dir, cause });
+        }
+        if is_pending {
+            return Err(LogError::SyncPending { dir });
         }
         Ok(())
     }
@@ -111,121 +102,69 @@ impl Writer {
     /// Raises the recovery point to `end`, because the writer has synced the log and nothing is
     /// pending. Has no effect if a failed sync of another log has fenced the directory.
     pub(crate) fn raise(&self, end: Offset) {
-        let is_settled = self
-            .enter(|syncs| syncs.taken.is_empty() && syncs.lost.is_none())
-            .unwrap_or(false);
+        let is_settled = self.pending() == 0 && self.0.raise(end);
         always!(
             is_settled,
             "the recovery point must not be raised above unsynced data"
         );
-        self.points.enter(|state| state.raise(&self.dir, end));
     }
 
     /// See [`RecoveryPoints::lower`].
     pub(crate) async fn lower(&self, end: Offset) -> io::Result<()> {
-        self.points.lower(&self.dir, end).await
-    }
-
-    fn enter<T>(&self, enter: impl FnOnce(&mut PendingSyncs) -> T) -> Option<T> {
-        self.points
-            .enter(|state| of_writer(state, &self.dir, self.id).map(enter))
+        self.0.points.lower(&self.0.dir, end).await
     }
 }
 
 impl Drop for Writer {
     fn drop(&mut self) {
-        self.points.enter(|state| {
-            if of_writer(state, &self.dir, self.id).is_some() {
-                state.writers.remove(&*self.dir);
-            }
+        self.0.end();
+    }
+}
+
+impl Registration {
+    /// Raises the recovery point to `end`, up to which the segments are synced. Returns false if the
+    /// registration has ended: the name may belong to another log by now.
+    pub(crate) fn raise(&self, end: Offset) -> bool {
+        self.if_registered(|state| state.raise(&self.dir, end))
+    }
+
+    fn end(&self) {
+        self.if_registered(|state| {
+            state.writers.remove(&self.dir);
         });
+    }
+
+    fn if_registered(&self, change: impl FnOnce(&mut State)) -> bool {
+        self.points.enter(|state| {
+            let is_registered = state.writers.get(&self.dir) == Some(&self.id);
+            if is_registered {
+                change(state);
+            }
+            is_registered
+        })
     }
 }
 
 impl Submission {
-    /// The directory of its log.
-    pub(crate) fn dir(&self) -> &Arc<str> {
-        &self.dir
-    }
-
-    /// The [`Writer::id`] of its log.
-    pub(crate) fn writer(&self) -> u64 {
-        self.writer
-    }
-
-    /// Reports that the commit has succeeded. `synced_end`: the offset up to which the segments are
-    /// synced now; `None` if only the journal was.
-    pub(crate) fn committed(mut self, synced_end: Option<Offset>) {
-        self.is_settled = true;
-        self.points.enter(|state| {
-            let Some(syncs) = of_writer(state, &self.dir, self.writer) else {
-                return;
-            };
-
-            let oldest = syncs.taken.pop_front();
-            always!(
-                oldest == Some(self.number),
-                "submissions are committed in the order of creation"
-            );
-
-            // A lost submission left unsynced data below the end of every later one.
-            if let Some(end) = synced_end
-                && syncs.lost.is_none()
-            {
-                state.raise(&self.dir, end);
-            }
-        });
-    }
-
-    /// Reports a failed sync, which fences the directory.
-    pub(crate) fn failed(mut self, cause: &str) {
-        self.points.fence(cause);
-        self.give_up(cause);
-    }
-
-    fn give_up(&mut self, cause: &str) {
-        if std::mem::replace(&mut self.is_settled, true) {
-            return;
-        }
-
-        self.points.enter(|state| {
-            let Some(syncs) = of_writer(state, &self.dir, self.writer) else {
-                return;
-            };
-            syncs.taken.retain(|number| *number != self.number);
-            syncs.lost.get_or_insert_with(|| cause.to_owned());
-        });
+    /// Reports that the commit has succeeded.
+    pub(crate) fn committed(mut self) {
+        let oldest = self.writer.pending.with_now(VecDeque::pop_front);
+        let number = self.number.take();
+        always!(
+            oldest == number,
+            "submissions are committed in the order of creation"
+        );
     }
 }
 
 impl Drop for Submission {
+    /// A lost submission leaves unsynced data below the end of every later one.
     fn drop(&mut self) {
-        self.give_up("a pending sync was dropped");
+        if let Some(lost) = self.number {
+            self.writer.end();
+            self.writer
+                .pending
+                .with_now(|pending| pending.retain(|number| *number != lost));
+        }
     }
-}
-
-impl fmt::Debug for Submission {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Submission({} {})", self.dir, self.number)
-    }
-}
-
-impl RecoveryPoints {
-    /// Raises the recovery point of the log in `dir` to `end`, up to which the journal has synced
-    /// the segments of `writer`. The name may belong to another log by now.
-    pub(crate) fn raise_for_writer(&self, dir: &str, writer: u64, end: Offset) {
-        self.enter(|state| {
-            if of_writer(state, dir, writer).is_some_and(|syncs| syncs.lost.is_none()) {
-                state.raise(dir, end);
-            }
-        });
-    }
-}
-
-/// The pending syncs of `writer`, if it is still the log's writer.
-fn of_writer<'a>(state: &'a mut State, dir: &str, writer: u64) -> Option<&'a mut PendingSyncs> {
-    state
-        .writers
-        .get_mut(dir)
-        .filter(|syncs| syncs.writer == writer)
 }

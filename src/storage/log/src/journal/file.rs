@@ -3,49 +3,48 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures_util::future::join_all;
 use milena_runtime::sync::Mutex;
-use milena_runtime::{Disk, File, io};
+use milena_runtime::{File, io};
 
 use super::format::{BLOCK, BadHeader, FIRST_GROUP, Header};
+use super::tail::{Tail, Writing};
 use crate::RecoveryPoints;
 
 /// The name of the file. Kafka ignores unknown files at the root of a log directory.
 pub const JOURNAL: &str = ".milena-journal";
 
-/// Syncs files, and fences the directory if that fails. The caller has their turn (rule 5).
-pub(super) struct Syncer {
-    disk: Arc<dyn Disk>,
-    points: RecoveryPoints,
-}
-
-impl Syncer {
-    pub fn new(disk: &Arc<dyn Disk>, points: &RecoveryPoints) -> Syncer {
-        Syncer {
-            disk: disk.clone(),
-            points: points.clone(),
-        }
+/// Writes the tails among `files`, and syncs all. The caller has their turn (rule 5). A failure fences
+/// the directory, and after that nothing is synced.
+pub(super) async fn sync_or_fence(
+    points: &RecoveryPoints,
+    files: &[Arc<dyn File>],
+) -> io::Result<()> {
+    if let Some(cause) = points.fenced() {
+        return Err(io::Error::other(cause));
     }
-
-    /// Syncs `files`. Fails if any sync in the directory has failed before.
-    pub async fn sync(&self, files: &[Arc<dyn File>]) -> io::Result<()> {
-        if let Some(cause) = self.points.fenced() {
-            return Err(io::Error::other(cause));
-        }
-        if files.is_empty() {
-            return Ok(());
-        }
-
-        for result in self.disk.sync_many(files).await {
-            result.inspect_err(|error| self.points.fence(&error.to_string()))?;
-        }
-        Ok(())
+    if files.is_empty() {
+        return Ok(());
     }
+    let fence = |error: &io::Error| points.fence(&error.to_string());
+
+    let tails = Vec::from_iter(files.iter().filter_map(Tail::of));
+    let writes = join_all(tails.into_iter().map(Tail::write_with_next_sync)).await;
+    let writes = io::Result::<Vec<_>>::from_iter(writes).inspect_err(fence)?;
+
+    let files = Vec::from_iter(files.iter().map(Tail::file_behind).cloned());
+    for result in points.disk().sync_many(&files).await {
+        result.inspect_err(fence)?;
+    }
+    writes.into_iter().for_each(Writing::finish);
+    Ok(())
 }
 
 /// The open file.
 pub(super) struct JournalFile {
     pub file: Arc<dyn File>,
-    turn: Mutex<Syncer>,
+    points: RecoveryPoints,
+    turn: Mutex<()>,
 }
 
 /// The header that counts.
@@ -59,16 +58,17 @@ pub(super) struct StoredHeader {
 }
 
 impl JournalFile {
-    pub fn new(file: Arc<dyn File>, disk: &Arc<dyn Disk>, points: &RecoveryPoints) -> JournalFile {
+    pub fn new(file: Arc<dyn File>, points: &RecoveryPoints) -> JournalFile {
         JournalFile {
             file,
-            turn: Mutex::new(Syncer::new(disk, points)),
+            points: points.clone(),
+            turn: Mutex::new(()),
         }
     }
 
     pub async fn sync(&self) -> io::Result<()> {
-        let turn = self.turn.lock().await;
-        turn.sync(std::slice::from_ref(&self.file)).await
+        let _turn = self.turn.lock().await;
+        sync_or_fence(&self.points, std::slice::from_ref(&self.file)).await
     }
 
     /// The newer one of the intact copies; `None` if there is none.

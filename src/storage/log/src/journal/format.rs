@@ -191,6 +191,7 @@ pub struct Entry {
 #[derive(Default, Debug)]
 pub struct GroupBuilder {
     group: BytesMut,
+    largest_len: usize,
 }
 
 impl GroupBuilder {
@@ -218,11 +219,17 @@ impl GroupBuilder {
         for piece in pieces {
             group.put_slice(piece);
         }
+        self.largest_len = self.largest_len.max(group.len());
     }
 
     /// The length that the group would have in the file; 0 if it has no entry.
     pub fn padded_len(&self) -> u64 {
         (self.group.len() as u64).next_multiple_of(BLOCK)
+    }
+
+    /// About the bytes of memory that it keeps.
+    pub(crate) fn kept_bytes(&self) -> usize {
+        self.largest_len
     }
 
     /// Drops the entries.

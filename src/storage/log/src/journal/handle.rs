@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use milena_metrics::{Metric, Report};
 use milena_probe::{always, reachable, sometimes};
@@ -10,12 +11,13 @@ use milena_runtime::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 use milena_runtime::{Disk, File, Runtime, Shared, Signal, io};
 use milena_types::Offset;
 
-use super::file::{JournalFile, StoredHeader, Syncer};
-use super::format::{BLOCK, Cursor, FIRST_GROUP, GROUP_LEN_MAX, GroupBuilder};
+use super::file::{JournalFile, StoredHeader, sync_or_fence};
+use super::format::{BLOCK, FIRST_GROUP, GROUP_LEN_MAX, GroupBuilder};
 use super::recover::{Recovered, recover};
 use super::ring::Ring;
+use super::tail_memory::TailMemory;
 use super::{lost, marker};
-use crate::commit_policy::Policy;
+use crate::directory::submission::Registration;
 use crate::error::failed;
 use crate::{LogError, RecoveryPoints, is_no_space};
 
@@ -25,6 +27,8 @@ const ADMISSIONS_MAX: usize = 512;
 const MARKERS_AT_ONCE: usize = 16;
 /// A backlog is written in groups of about this size, so that no ticket waits for all of it.
 const GROUP_BYTES: u64 = 4 << 20;
+/// The bytes of one log that are worth a write and a sync of its segment.
+const LOG_BYTES: u64 = 1536 << 10;
 
 const SIZE: Metric = Metric::gauge(
     "milena_journal_size_bytes",
@@ -48,11 +52,19 @@ pub struct JournalConfig {
     pub bytes: u64,
     /// A log with more bytes in one commit syncs its segments.
     pub commit_bytes_max: u64,
-    /// The memory for records that their segments lack. Above it, appends wait for their writes.
+    /// The memory for records that their segments lack. From about this size, appends wait for their writes.
     pub tail_bytes_max: u64,
+    /// The bytes a second from which logs without readers are written past the page cache.
+    pub flood_rate: u64,
 }
 
 impl JournalConfig {
+    /// The bytes without a pause after which a log gets a tail. A small journal has its segments written
+    /// more often, so there are fewer.
+    pub(crate) fn busy_bytes(&self) -> u64 {
+        (self.bytes / 1024).min(64 << 10)
+    }
+
     pub(super) fn length_max(&self) -> u64 {
         let whole_blocks = self.bytes - self.bytes % BLOCK;
         if self.is_enabled {
@@ -80,12 +92,8 @@ pub(super) struct Parts {
     pub state: Shared<State>,
     /// Raised when [`State::need`] changes.
     pub need_changed: Signal,
-    /// Raised when logs leave [`State::syncing`].
-    pub turn_ended: Signal,
     pub group_synced: Signal,
-    pub syncer: Syncer,
-    /// The bytes in tails that their files lack.
-    pub unwritten: Shared<u64>,
+    pub tail_memory: Arc<TailMemory>,
     pub marker_places: Semaphore,
     admissions: Arc<Semaphore>,
     lost: BTreeSet<String>,
@@ -104,9 +112,8 @@ pub(super) struct State {
     pub unsynced: BTreeMap<u64, Journaled>,
     /// The same for the groups that are being freed.
     pub due: BTreeMap<u64, Journaled>,
-    /// The directories of the logs whose turn is taken.
-    pub syncing: BTreeSet<Arc<str>>,
-    pub policy: Policy,
+    /// How long the last group took.
+    pub group_time: Duration,
     markers_ever: u64,
 }
 
@@ -134,7 +141,7 @@ pub(super) enum Need {
 
 /// Records of a log that are durable in the journal, but not in their segment.
 pub(crate) struct Journaled {
-    pub dir: Arc<str>,
+    pub writer: Arc<Registration>,
     pub segment: Arc<dyn File>,
     /// The offset after them.
     pub end: Offset,
@@ -154,19 +161,16 @@ impl State {
     }
 
     /// Whether a third of the file waits to be freed. The second third takes the commits while the
-    /// segments are synced, and the last one is for bursts.
+    /// segments are synced, and the last one is for bursts. A few logs do not wait that long: larger
+    /// writes would be no faster, and would hold up commits.
     pub fn is_filling_up(&self) -> bool {
-        3 * self.ring.synced_bytes() >= self.ring.length
+        let enough = LOG_BYTES * self.unsynced.len().max(8) as u64;
+        3 * self.ring.synced_bytes() >= self.ring.length.min(3 * enough)
     }
 
     /// Whether the segments must be synced as fast as the disk allows.
     pub fn is_urgent(&self) -> bool {
         self.phase == Phase::Closed || 2 * self.ring.synced_bytes() >= self.ring.length
-    }
-
-    fn forget(&mut self, writer: u64) {
-        self.unsynced.remove(&writer);
-        self.due.remove(&writer);
     }
 }
 
@@ -199,8 +203,7 @@ impl Journal {
             ring: Ring::new(FIRST_GROUP),
             unsynced: BTreeMap::new(),
             due: BTreeMap::new(),
-            syncing: BTreeSet::new(),
-            policy: Policy::new(config.commit_bytes_max),
+            group_time: Duration::ZERO,
             markers_ever: 0,
         };
 
@@ -213,10 +216,8 @@ impl Journal {
             storage,
             state: runtime.shared(state),
             need_changed: Signal::new(),
-            turn_ended: Signal::new(),
             group_synced: Signal::new(),
-            syncer: Syncer::new(disk, points),
-            unwritten: runtime.shared(0),
+            tail_memory: Arc::new(TailMemory::new(runtime, config)),
             marker_places: Semaphore::new(MARKERS_AT_ONCE),
             admissions: Arc::new(Semaphore::new(ADMISSIONS_MAX)),
             lost,
@@ -251,12 +252,12 @@ impl Journal {
         report.add(&USED, &labels, ring.synced_bytes());
         report.add(&GROUPS, &labels, ring.synced.sequence);
 
-        let unwritten = self.0.unwritten.with_now(|bytes| *bytes);
+        let unwritten = self.0.tail_memory.unwritten();
         report.add_limit_of(
             "log.unwritten.bytes",
             &labels,
             unwritten,
-            self.tail_bytes_max(),
+            self.0.config.tail_bytes_max,
         );
     }
 
@@ -271,28 +272,8 @@ impl Journal {
         GROUP_BYTES.min(length / 4)
     }
 
-    /// The policy with the costs that were measured so far.
-    pub(crate) fn policy(&self) -> Policy {
-        self.0.state.with_now(|state| state.policy)
-    }
-
-    /// Changes the policy, and returns the new one.
-    pub(crate) fn change_policy(&self, change: impl FnOnce(&mut Policy)) -> Policy {
-        self.0.state.with_now(|state| {
-            change(&mut state.policy);
-            state.policy
-        })
-    }
-
-    /// The bytes without a pause after which a log gets a tail. A small journal has its segments written
-    /// more often, so there are fewer.
-    pub(crate) fn busy_bytes(&self) -> u64 {
-        (self.0.config.bytes / 1024).min(64 << 10)
-    }
-
-    /// As [`JournalConfig::tail_bytes_max`].
-    pub(crate) fn tail_bytes_max(&self) -> u64 {
-        self.0.config.tail_bytes_max
+    pub(crate) fn config(&self) -> &JournalConfig {
+        &self.0.config
     }
 
     pub(crate) fn runtime(&self) -> &Runtime {
@@ -323,16 +304,21 @@ impl Journal {
         })
     }
 
-    /// Writes the entries of `builder` as the next group, and returns its end. `None` if there is no
-    /// room. Only the committer calls this.
-    pub(crate) async fn write(&self, builder: &mut GroupBuilder) -> io::Result<Option<Cursor>> {
+    /// Writes the entries of `builder` as the next group, and syncs it. They belong to `tickets`. Returns
+    /// false if there is no room. Only the committer calls this.
+    pub(crate) async fn commit(
+        &self,
+        builder: &mut GroupBuilder,
+        tickets: Vec<Journaled>,
+    ) -> io::Result<bool> {
+        let began = self.0.runtime.clock.now();
         let len = builder.padded_len();
         let (phase, ring) = self.0.state.with(|state| (state.phase, state.ring)).await;
         let position = ring.position_for(len).filter(|_| phase == Phase::InUse);
         let (Some(storage), Some(position)) = (&self.0.storage, position) else {
             reachable!("journal: it was full");
             builder.clear();
-            return Ok(None);
+            return Ok(false);
         };
 
         always!(
@@ -345,70 +331,50 @@ impl Journal {
             // file systems that copy on write need space to overwrite
             Err(error) if is_no_space(&error) => {
                 reachable!("journal: the disk had no space for a group");
-                self.0
-                    .state
-                    .with(|state| state.ring.abandoned(position))
-                    .await;
-                return Ok(None);
+                self.change(|state| state.ring.abandoned(position));
+                return Ok(false);
             }
             Err(error) => return Err(error),
         }
 
         sometimes!("journal: it wrapped around", position < ring.next.position);
-        Ok(Some(
-            self.0
-                .state
-                .with(|state| {
-                    always!(
-                        state.ring.next == ring.next,
-                        "only the committer writes groups, one at a time"
-                    );
-                    state.ring.written(position, len);
-                    state.ring.next
-                })
-                .await,
-        ))
-    }
-
-    /// Syncs the groups that were written.
-    pub(crate) async fn sync(&self) -> io::Result<()> {
-        let storage = self.0.storage.as_ref();
-        storage.expect("a group was written").file.sync().await
-    }
-
-    /// Syncs `segments`, which hold all that the journal has from `writer`. After that, the upkeep
-    /// neither syncs them nor raises their recovery point.
-    pub(crate) async fn release(
-        &self,
-        dir: &str,
-        writer: u64,
-        segments: &[Arc<dyn File>],
-    ) -> io::Result<()> {
-        let turn = self.turn_of([dir.into()].into()).await;
-        turn.sync(segments).await?;
-        self.0.state.with(|state| state.forget(writer)).await;
-        Ok(())
-    }
-
-    /// Notes that the group before `end` is synced, with the writer of each of its tickets in order.
-    pub(crate) fn note_group(&self, end: Cursor, tickets: impl Iterator<Item = (u64, Journaled)>) {
         self.change(|state| {
-            state.ring.synced = end;
-            for (writer, mut journaled) in tickets {
+            always!(
+                state.ring.next == ring.next,
+                "only the committer writes groups, one at a time"
+            );
+            state.ring.written(position, len);
+        });
+        storage.file.sync().await?;
+
+        let took = self.0.runtime.clock.now().since(began);
+        self.change(|state| {
+            state.ring.synced = state.ring.next;
+            state.group_time = took;
+            for mut journaled in tickets {
+                let writer = journaled.writer.id;
+
                 // Earlier records are in the same segment, because a roll syncs the segments.
                 journaled.bytes += state.unsynced.get(&writer).map_or(0, |known| known.bytes);
                 state.unsynced.insert(writer, journaled);
             }
         });
         self.0.group_synced.raise();
+        Ok(true)
     }
 
-    /// Notes that a round has synced the segments of `writers`. None of them got an entry meanwhile,
-    /// because a log is in one round at a time.
-    pub(crate) fn note_segments(&self, writers: impl Iterator<Item = u64>) {
+    /// Writes the tails among `files`, and syncs all. The caller has the turns of their logs.
+    pub(crate) async fn sync_logs(&self, files: &[Arc<dyn File>]) -> io::Result<()> {
+        self.or_fence(sync_or_fence(&self.0.points, files).await)
+    }
+
+    /// Notes that the segments of `writers` have durably all that the journal has from them. The upkeep
+    /// then neither syncs them nor raises their recovery points.
+    pub(crate) fn forget(&self, writers: impl IntoIterator<Item = u64>) {
         self.0.state.with_now(|state| {
             for writer in writers {
-                state.forget(writer);
+                state.unsynced.remove(&writer);
+                state.due.remove(&writer);
             }
         });
     }

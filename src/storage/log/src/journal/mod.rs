@@ -20,7 +20,8 @@
 //!    (`lost`).
 //! 4. **Nothing waits for room.** If the journal is full, a commit syncs the segments.
 //! 5. **Two syncs of one file never overlap.** Linux reports a failed write-back only once for each
-//!    descriptor. One sync could take the error, and the other acknowledge the lost data (`turn`).
+//!    descriptor. One sync could take the error, and the other acknowledge the lost data. So each log has
+//!    a turn. A task that needs several takes them in the order of their writers' ids.
 //! 6. **Only the active segment of a log with a marker has a tail, or ends with zeroes** (`tail`).
 //! 7. **No entry is dropped in silence.** Kafka refuses a log with a marker. If the marker is taken
 //!    away all the same, the records that the log lacks are reported and kept (`bypassed`).
@@ -38,7 +39,7 @@ mod recover;
 mod replay;
 mod ring;
 pub(crate) mod tail;
-mod turn;
+mod tail_memory;
 mod upkeep;
 
 pub(crate) use handle::Journaled;

@@ -31,7 +31,7 @@ pub(super) async fn recover(
     let mut lost = lost::read(disk).await?;
 
     let file = match disk.reopen(JOURNAL, Open::Write).await {
-        Ok(file) => JournalFile::new(file, disk, points),
+        Ok(file) => JournalFile::new(file, points),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             return start_anew(disk, points, lost, "missing").await;
         }
@@ -123,7 +123,7 @@ async fn create(
     disk: &Arc<dyn Disk>,
     points: &RecoveryPoints,
 ) -> io::Result<(JournalFile, StoredHeader)> {
-    let file = JournalFile::new(disk.open(JOURNAL, Open::Write).await?, disk, points);
+    let file = JournalFile::new(disk.open(JOURNAL, Open::Write).await?, points);
     let stored = file.reset().await?;
 
     // otherwise each start after a power loss would search all logs for markers again

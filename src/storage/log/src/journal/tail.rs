@@ -5,14 +5,14 @@
 //!
 //! 1. **A tail stands in for its file**, so every reader of the segment sees all its bytes. It refuses
 //!    writes, and no disk can sync it, so nothing that overlooks it can succeed.
-//! 2. **It is written before each sync** (`turn`). Otherwise the journal would free the only durable
+//! 2. **It is written before each sync** (`file`). Otherwise the journal would free the only durable
 //!    copy of its records.
 //! 3. **Its space is reserved before the append.** The journal may acknowledge the records, and by
 //!    the time that they are written, anyone may have filled the disk.
 //! 4. **Only a log with a marker has one, and only if acknowledgements wait for commits.** A kill
 //!    loses the tail. Then the journal has what was acknowledged, and the marker keeps Kafka out.
 //! 5. **It ends before anything else changes the file**: a roll, a truncation, a deletion, a close.
-//! 6. **A failed write fences the directory**, like a failed sync.
+//! 6. **A failed write fences the directory**, like a failed sync. The journal keeps the records.
 
 use std::any::Any;
 use std::collections::VecDeque;
@@ -23,31 +23,38 @@ use std::{fmt, mem};
 
 use bytes::{BufMut, Bytes};
 use milena_probe::{always, buggify, reachable};
-use milena_runtime::sync::Mutex;
-use milena_runtime::{BoxFuture, File, Located, Sendable, Shared, UNCACHED_BLOCK, io};
+use milena_runtime::sync::{Mutex, MutexGuard};
+use milena_runtime::{BoxFuture, File, FileWrite, Located, Sendable, Shared, UNCACHED_BLOCK, io};
+use milena_types::Instant;
 
-use super::Journal;
+use super::tail_memory::TailMemory;
+use super::{Journal, JournalConfig};
 use crate::read::readers::Readers;
 
 /// Smaller appends are joined into pieces of this size.
 const PIECE_BYTES: usize = 8 << 10;
 /// The most pieces for one read, or one attempt to send.
 const PIECES_AT_ONCE: usize = 64;
-/// The most space that a log reserves ahead.
-const AHEAD_BYTES_MAX: u64 = 16 << 20;
+/// A log reserves space for this many appends like its last one, so that its file has few fragments.
+const AHEAD_APPENDS: u64 = 64;
 
 static ZEROES: [u8; UNCACHED_BLOCK as usize] = [0; _];
 
 pub(crate) struct Tail {
     pub file: Arc<dyn File>,
     readers: Arc<Readers>,
-    /// The unwritten bytes of all tails of the directory.
-    all_unwritten: Shared<u64>,
-    /// As [`Journal::busy_bytes`].
-    busy_bytes: u64,
+    memory: Arc<TailMemory>,
+    config: JournalConfig,
     state: Shared<State>,
     /// Held while the file is written, or its length is changed.
     writing: Mutex<()>,
+}
+
+/// A write that the next sync completes. Until then its bytes stay in memory.
+pub(super) struct Writing<'a> {
+    tail: &'a Tail,
+    range: Range<u64>,
+    _lock: MutexGuard<'a, ()>,
 }
 
 /// Positions in the file: `began <= start <= written <= end <= reserved`.
@@ -82,8 +89,8 @@ impl Tail {
         Tail {
             file,
             readers: readers.clone(),
-            all_unwritten: journal.0.unwritten.clone(),
-            busy_bytes: journal.busy_bytes(),
+            memory: journal.0.tail_memory.clone(),
+            config: journal.0.config,
             state: journal.0.runtime.shared(state),
             writing: Mutex::new(()),
         }
@@ -99,41 +106,47 @@ impl Tail {
         Tail::of(file).map_or(file, |tail| &tail.file)
     }
 
-    /// Adds `pieces` at `range`, and returns the unwritten bytes of the whole directory. `None` if
-    /// their space is not reserved.
-    pub fn push(&self, range: Range<u64>, pieces: &[Bytes]) -> Option<u64> {
-        let bytes = range.end - range.start;
+    /// Adds `pieces` at `range`, and returns whether the memory for tails is used up. `None` if their
+    /// space is not reserved.
+    pub fn push(&self, range: Range<u64>, pieces: &[Bytes], now: Instant) -> Option<bool> {
+        let bytes = (range.end - range.start) as usize;
         self.state.with_now(|state| {
             always!(range.start == state.end, "a tail ends with its segment");
             if range.end > state.reserved {
                 return None;
             }
 
-            // A copy, because the pieces would keep the memory of their whole request.
-            state.newest.reserve(bytes as usize);
-            for piece in pieces {
-                state.newest.extend_from_slice(piece);
-            }
-            state.end = range.end;
-            if state.newest.len() >= PIECE_BYTES {
+            // A copy, because the pieces would keep the memory of their whole request. The ticket
+            // must not use this copy: during a slow sync, only the requests' budget limits tickets.
+            if state.newest.len() + bytes >= PIECE_BYTES {
                 state.finish_piece();
             }
+            if bytes >= PIECE_BYTES {
+                let copy = Bytes::from(pieces.concat());
+                state.pieces.push_back((range.start, copy));
+            } else {
+                for piece in pieces {
+                    state.newest.extend_from_slice(piece);
+                }
+            }
+            state.end = range.end;
 
-            self.all_unwritten.with_now(|all| {
-                *all += bytes;
-                Some(*all)
-            })
+            // Only whole blocks count, so most small appends skip this.
+            let counted = whole_blocks(range.end) - whole_blocks(range.start);
+            Some(counted > 0 && self.memory.add(counted, now))
         })
     }
 
-    /// Makes sure that there is space for `bytes` more. The longer a log has been busy, the more it
-    /// reserves beyond that.
+    /// Reserves space for an append of `bytes` and for later ones. A log that has been busy for long
+    /// reserves further ahead.
     pub async fn make_room(&self, bytes: u64) -> io::Result<()> {
+        let least = self.config.busy_bytes();
         let lacking = |state: &mut State| {
             let needed = state.end + bytes;
-            let ahead = (2 * bytes).max((needed - state.began) / 4);
-            let to = needed + ahead.clamp(self.busy_bytes, AHEAD_BYTES_MAX);
-            (needed > state.reserved).then_some(state.reserved..to.next_multiple_of(UNCACHED_BLOCK))
+            let ahead = (AHEAD_APPENDS * bytes).max(needed - state.began);
+            let to = needed + ahead.clamp(least, 256 * least);
+            let is_lacking = needed > state.reserved;
+            is_lacking.then_some(state.reserved..to.next_multiple_of(UNCACHED_BLOCK))
         };
         let Some(range) = self.state.with(lacking).await else {
             return Ok(());
@@ -145,21 +158,44 @@ impl Tail {
         Ok(())
     }
 
-    /// Writes all that was added before this call to the file.
-    pub async fn write_out(&self) -> io::Result<()> {
-        let _writing = self.writing.lock().await;
-        let bytes = self.write_unwritten().await?;
+    /// Hands all that was added before this call to the next sync of the file.
+    pub(super) async fn write_with_next_sync(&self) -> io::Result<Writing<'_>> {
+        let _lock = self.writing.lock().await;
 
-        // Appends need not wait for their space if they go on at this rate. They handle a failure.
-        let _ = self.make_room((2 * bytes).min(AHEAD_BYTES_MAX)).await;
-        Ok(())
+        // A consumer that comes later finds cached records faster. That is given up only in a flood,
+        // when filling the cache takes much of a core, and it holds only minutes anyway.
+        let gains = self.memory.is_flooded() && !self.readers.are_expected();
+        let plan = |state: &mut State| {
+            let is_large = 8 * (state.end - state.start) >= self.config.busy_bytes();
+            state.plan_write((gains && is_large) || buggify!("tail: any write bypasses the cache"))
+        };
+
+        let (range, write) = self.state.with(plan).await;
+        if !range.is_empty() {
+            self.file.write_with_sync(write).await?;
+        }
+        Ok(Writing {
+            tail: self,
+            range,
+            _lock,
+        })
+    }
+
+    /// Writes all that was added before this call to the page cache. Returns the lock of the file.
+    pub async fn write_out(&self) -> io::Result<MutexGuard<'_, ()>> {
+        let lock = self.writing.lock().await;
+        let (range, write) = self.state.with(|state| state.plan_write(false)).await;
+        if !range.is_empty() {
+            self.file.write_at(write.offset, &write.pieces).await?;
+            self.note_written(range.end);
+        }
+        Ok(lock)
     }
 
     /// Leaves the file with exactly the bytes of its segment, and gives memory and space back. Returns
     /// whether a power loss could bring zeroes back behind them.
     pub async fn end(&self) -> io::Result<bool> {
-        let _writing = self.writing.lock().await;
-        self.write_unwritten().await?;
+        let _lock = self.write_out().await?;
 
         let release = |state: &mut State| {
             always!(state.written == state.end, "only the writer ends its tail");
@@ -172,56 +208,54 @@ impl Tail {
         Ok(was_padded)
     }
 
-    /// Returns the number of bytes that were unwritten.
-    async fn write_unwritten(&self) -> io::Result<u64> {
-        let has_readers = self.readers.are_expected();
-        let plan = |state: &mut State| {
-            // A write past the cache saves its work, but needs whole blocks and waits for the device.
-            let gains = !has_readers && 4 * (state.end - state.start) >= self.busy_bytes;
-            let is_uncached = state.start.is_multiple_of(UNCACHED_BLOCK)
-                && (gains || buggify!("tail: any write bypasses the cache"));
-            state.was_padded |= is_uncached;
-
-            let uncached_from = is_uncached.then_some(state.start);
-            let from = uncached_from.unwrap_or(state.written);
-            let pieces = Vec::from_iter(state.slices(from..state.end));
-            (state.written..state.end, uncached_from, pieces)
-        };
-        let (unwritten, uncached_from, mut pieces) = self.state.with(plan).await;
-        let end = unwritten.end;
-        let bytes = end - unwritten.start;
-        if bytes == 0 {
-            return Ok(0);
-        }
-
-        if let Some(from) = uncached_from {
-            reachable!("tail: it was written past the cache");
-            let padding = end.next_multiple_of(UNCACHED_BLOCK) - end;
-            pieces.push(Bytes::from_static(&ZEROES[..padding as usize]));
-            self.file.write_uncached_at(from, &pieces).await?;
-        } else {
-            self.file.write_at(unwritten.start, &pieces).await?;
-            if bytes >= self.busy_bytes {
-                // The disk can begin while other tails are still copied.
-                self.file.start_write_back(unwritten);
-            }
-        }
-
-        self.note_written(end);
-        Ok(bytes)
-    }
-
     fn note_written(&self, end: u64) {
         self.state.with_now(|state| {
-            self.all_unwritten
-                .with_now(|all| *all -= end - state.written);
+            let counted = whole_blocks(end) - whole_blocks(state.written);
+            self.memory.remove(counted);
             state.written = end;
-            state.forget_below(end - end % UNCACHED_BLOCK);
+            state.forget_below(whole_blocks(end));
         });
     }
 }
 
+fn whole_blocks(bytes: u64) -> u64 {
+    bytes - bytes % UNCACHED_BLOCK
+}
+
+impl Writing<'_> {
+    /// Call this after the sync has succeeded.
+    pub fn finish(self) {
+        self.tail.note_written(self.range.end);
+    }
+}
+
 impl State {
+    /// The unwritten range, and its write. One that bypasses the cache needs whole blocks.
+    fn plan_write(&mut self, may_bypass: bool) -> (Range<u64>, FileWrite) {
+        let is_uncached = may_bypass && self.start.is_multiple_of(UNCACHED_BLOCK);
+        let offset = if is_uncached {
+            self.start
+        } else {
+            self.written
+        };
+        let mut pieces = Vec::from_iter(self.slices(offset..self.end));
+
+        if is_uncached {
+            reachable!("tail: it was written past the cache");
+            let padding = self.end.next_multiple_of(UNCACHED_BLOCK) - self.end;
+            pieces.push(Bytes::from_static(&ZEROES[..padding as usize]));
+            self.was_padded = true;
+        }
+        (
+            self.written..self.end,
+            FileWrite {
+                offset,
+                pieces,
+                is_uncached,
+            },
+        )
+    }
+
     fn finish_piece(&mut self) {
         if !self.newest.is_empty() {
             let piece = mem::take(&mut self.newest).into_boxed_slice();

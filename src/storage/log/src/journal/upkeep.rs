@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_probe::{always, buggify, reachable, sometimes};
-use milena_runtime::{File, io};
+use milena_runtime::io;
 
 use super::file::StoredHeader;
 use super::format::{BLOCK, Cursor, FIRST_GROUP, Header};
-use super::handle::{Journal, Journaled, Need, Phase, State, Storage};
+use super::handle::{Journal, Need, Phase, State, Storage};
 use super::ring::Ring;
-use super::turn::Turn;
+use crate::directory::submission::Registration;
 use crate::{RESERVE_BYTES, is_no_space};
 
 /// The longest time that a group stays in use if the journal does not fill up.
@@ -23,12 +23,18 @@ const RETRY_AFTER: Duration = Duration::from_secs(5);
 const FIRST_LENGTH_DIVISOR: u64 = 16;
 /// The least room for groups.
 const ROOM_MIN: u64 = 4 * BLOCK;
-/// The bounds for the bytes of zeroes that are written with one sync.
-const GROWTH_STEP_MIN: u64 = 512 << 10;
-const GROWTH_STEP_MAX: u64 = 4 << 20;
-/// The bytes of zeroes in one write. Linux caches the file in units as large as its first writes,
-/// and each later write and sync of a block goes through its whole unit.
-const ZEROES_A_WRITE: u64 = 64 << 10;
+/// The bytes and the logs for one sync. They are few, because a commit may find the disk busy with them.
+const STEP_BYTES: u64 = 1 << 20;
+const STEP_LOGS: u64 = 32;
+/// A step is this many times as large if the journal would otherwise fill up.
+const URGENT_STEP_FACTOR: u64 = 16;
+/// The bounds for the time that the upkeep expects of a commit. A longer one has met a pause of the disk.
+const COMMIT_TIME_MIN: Duration = Duration::from_millis(1);
+const COMMIT_TIME_MAX: Duration = Duration::from_millis(100);
+/// If no commit comes in the time of this many, the upkeep syncs the journal itself.
+const PATIENCE_IN_COMMITS: u32 = 4;
+/// The bytes of zeroes in one piece of a write.
+const ZEROES_A_PIECE: u64 = 64 << 10;
 
 impl Journal {
     /// Does the background work until the journal is closed. After an error the directory is fenced.
@@ -85,10 +91,7 @@ impl Journal {
             oldest: Cursor::START,
             ..stored.header
         };
-        storage
-            .file
-            .write_header(&mut stored, empty, || self.share_sync())
-            .await
+        self.write_header(storage, &mut stored, empty).await
     }
 
     fn need(&self) -> Need {
@@ -127,10 +130,7 @@ impl Journal {
             oldest: Cursor::START,
             ..stored.header
         };
-        storage
-            .file
-            .write_header(stored, begun, || self.share_sync())
-            .await?;
+        self.write_header(storage, stored, begun).await?;
 
         always!(
             stored.header.run == Some(self.0.run),
@@ -156,10 +156,7 @@ impl Journal {
             oldest,
             ..stored.header
         };
-        storage
-            .file
-            .write_header(stored, freed, || self.share_sync())
-            .await?;
+        self.write_header(storage, stored, freed).await?;
 
         reachable!("journal: groups were freed");
         always!(
@@ -190,10 +187,7 @@ impl Journal {
             length,
             ..stored.header
         };
-        storage
-            .file
-            .write_header(stored, grown, || self.share_sync())
-            .await?;
+        self.write_header(storage, stored, grown).await?;
 
         reachable!("journal: it grew");
         always!(
@@ -207,80 +201,64 @@ impl Journal {
     /// Syncs the segments of all synced groups, and raises their recovery points. Returns the end of
     /// these groups.
     async fn sync_journaled_segments(&self) -> io::Result<Cursor> {
-        let end = self
-            .0
-            .state
-            .with(|state| {
-                state.due = std::mem::take(&mut state.unsynced);
-                state.ring.synced
-            })
-            .await;
+        let end = self.change(|state| {
+            state.due = std::mem::take(&mut state.unsynced);
+            state.ring.synced
+        });
 
         loop {
-            // While this is held, no log of the step can leave the journal and be truncated. The
-            // last step is empty: it fails if another sync of these segments has failed.
-            let (turn, step) = self.next_step().await;
+            // While the turns are held, no log of the step can leave the journal and be truncated.
+            // A log that has left it during the wait is no longer due.
+            let writers = self.0.state.with(next_step).await;
+            let mut turns = Vec::new();
+            let mut step = Vec::new();
+            for writer in &writers {
+                turns.push(writer.turn.lock().await);
+                step.extend(self.change(|state| state.due.remove(&writer.id)));
+            }
 
-            let segments: Vec<Arc<dyn File>> =
-                step.iter().map(|(_, log)| log.segment.clone()).collect();
-            let synced = turn.sync(&segments).await;
+            // The last step is empty: it fails if another sync of these segments has failed.
+            let segments = Vec::from_iter(step.iter().map(|log| log.segment.clone()));
+            let synced = self.sync_logs(&segments).await;
             sometimes!(
                 "journal: a background sync of segments failed",
                 synced.is_err() && !step.is_empty()
             );
             synced?;
-
-            if step.is_empty() {
-                let is_all_synced = self.0.state.with(|state| state.due.is_empty()).await;
-                always!(
-                    is_all_synced,
-                    "groups are freed only when all their segments are synced"
-                );
+            if writers.is_empty() {
                 return Ok(end);
             }
-            for (writer, log) in step {
-                self.0.points.raise_for_writer(&log.dir, writer, log.end);
-            }
-            drop(turn);
 
-            let (pause, has_more) = self
-                .0
-                .state
-                .with(|state| {
-                    (
-                        state.policy.step(state.is_urgent()).pause,
-                        !state.due.is_empty(),
-                    )
-                })
-                .await;
-            if has_more && !pause.is_zero() {
-                self.0.runtime.sleep(pause).await;
+            for log in step {
+                log.writer.raise(log.end);
+            }
+            drop(turns);
+
+            let may_pause = |state: &mut State| !state.due.is_empty() && !state.is_urgent();
+            if self.0.state.with(may_pause).await {
+                self.0.runtime.sleep(self.commit_time()).await;
             }
         }
     }
 
-    /// Takes some of the logs that are due, with their turn. There are none only if no log is due: a
-    /// log whose turn is taken must be waited for, because that sync may fail.
-    async fn next_step(&self) -> (Turn<'_>, Vec<(u64, Journaled)>) {
-        let mut step = Vec::new();
-        let has_step = || {
-            self.0.state.with_now(|state| {
-                step = take_step(state);
-                !step.is_empty() || state.due.is_empty()
-            })
-        };
-        self.0.turn_ended.until(has_step).await;
+    fn commit_time(&self) -> Duration {
+        let last = self.0.state.with_now(|state| state.group_time);
+        last.clamp(COMMIT_TIME_MIN, COMMIT_TIME_MAX)
+    }
 
-        let turn = Turn {
-            journal: self,
-            logs: step.iter().map(|(_, log)| log.dir.clone()).collect(),
-        };
-        (turn, step)
+    async fn write_header(
+        &self,
+        storage: &Storage,
+        stored: &mut StoredHeader,
+        new: Header,
+    ) -> io::Result<()> {
+        let sync = || self.share_sync(storage);
+        storage.file.write_header(stored, new, sync).await
     }
 
     /// Makes the upkeep's writes to the journal durable. A sync of its own would hold up the commits
     /// (rule 5), so it leaves that to the next commit, if one comes soon.
-    async fn share_sync(&self) -> io::Result<()> {
+    async fn share_sync(&self, storage: &Storage) -> io::Result<()> {
         let state = &self.0.state;
         let (phase, written) = state
             .with(|state| (state.phase, state.ring.next.sequence))
@@ -291,14 +269,14 @@ impl Journal {
             // later group begins after this moment.
             let is_covered = || state.with_now(|state| state.ring.synced.sequence > written);
             let covered = self.0.group_synced.until(is_covered);
-            let patience = self.policy().patience();
+            let patience = PATIENCE_IN_COMMITS * self.commit_time();
             if self.0.runtime.timeout(patience, covered).await.is_ok() {
                 reachable!("journal: a commit synced the writes of the upkeep");
                 return Ok(());
             }
         }
 
-        self.sync().await
+        storage.file.sync().await
     }
 
     /// Extends the file with real data, durably. Blocks that are only allocated would still change
@@ -315,19 +293,15 @@ impl Journal {
             return Err(io::ErrorKind::StorageFull.into());
         }
 
-        let zeroes = Bytes::from(vec![0; ZEROES_A_WRITE.min(to - from) as usize]);
-        let file = &storage.file;
-        let affordable = self.policy().step(false).bytes;
-        let step_len = affordable
-            .clamp(GROWTH_STEP_MIN, GROWTH_STEP_MAX)
-            .next_multiple_of(ZEROES_A_WRITE);
-        for step in (from..to).step_by(step_len as usize) {
-            let step_end = to.min(step + step_len);
-            for position in (step..step_end).step_by(ZEROES_A_WRITE as usize) {
-                let len = ZEROES_A_WRITE.min(step_end - position) as usize;
-                file.file.write_at(position, &[zeroes.slice(..len)]).await?;
+        let zeroes = Bytes::from(vec![0; ZEROES_A_PIECE.min(to - from) as usize]);
+        for step in (from..to).step_by(STEP_BYTES as usize) {
+            let step_end = to.min(step + STEP_BYTES);
+            let mut pieces = Vec::new();
+            for position in (step..step_end).step_by(ZEROES_A_PIECE as usize) {
+                pieces.push(zeroes.slice(..ZEROES_A_PIECE.min(step_end - position) as usize));
             }
-            self.share_sync().await?;
+            storage.file.file.write_at(step, &pieces).await?;
+            self.share_sync(storage).await?;
 
             if self.0.state.with(|state| state.is_urgent()).await {
                 return Ok(step_end);
@@ -337,19 +311,20 @@ impl Journal {
     }
 }
 
-/// Takes the logs for one sync from those that are due and free, and adds them to those that sync.
-fn take_step(state: &mut State) -> Vec<(u64, Journaled)> {
-    let limits = state.policy.step(state.is_urgent());
-    let free = state
-        .due
-        .extract_if(.., |_, log| state.syncing.insert(log.dir.clone()));
+/// The writers of some logs that are due, in the order of their ids.
+fn next_step(state: &mut State) -> Vec<Arc<Registration>> {
+    let factor = if state.is_urgent() {
+        URGENT_STEP_FACTOR
+    } else {
+        1
+    };
 
     let mut step = Vec::new();
     let mut bytes = 0;
-    for (writer, log) in free {
+    for log in state.due.values() {
         bytes += log.bytes;
-        step.push((writer, log));
-        if bytes >= limits.bytes || step.len() >= limits.logs {
+        step.push(log.writer.clone());
+        if bytes >= factor * STEP_BYTES || step.len() as u64 >= factor * STEP_LOGS {
             break;
         }
     }

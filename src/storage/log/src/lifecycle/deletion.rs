@@ -19,8 +19,8 @@ use crate::files::partition_metadata;
 use crate::journal::{GUARD, JOURNAL, LOST_LOGS};
 use crate::names::{
     CLEANER_OFFSETS, DELETED_DIR_SUFFIX, HIGH_WATERMARKS, LOG_STARTS, META_PROPERTIES,
-    RECOVERY_POINTS, REPLICA_MOVES, STRAY_DIR_SUFFIX, is_aside, is_deleted_dir, is_future_dir,
-    is_stray_dir, join, last_name_of, parent,
+    RECOVERY_POINTS, REPLICA_MOVES, SIDELINED_EPOCHS, STRAY_DIR_SUFFIX, is_aside, is_deleted_dir,
+    is_future_dir, is_stray_dir, join, last_name_of, parent,
 };
 use crate::open::unexpected_files::is_known;
 use crate::{Log, LogError, RESERVE, RecoveryPoints, UNREADABLE};
@@ -31,6 +31,7 @@ const ROOT_FILES: &[&str] = &[
     RECOVERY_POINTS,
     LOG_STARTS,
     HIGH_WATERMARKS,
+    SIDELINED_EPOCHS,
     CLEANER_OFFSETS,
     REPLICA_MOVES,
     RESERVE,
@@ -88,6 +89,18 @@ impl Log {
         drop(self);
         delete_dir(&disk, &points, &dir, unique, delay_ms).await
     }
+
+    /// As [`set_aside`], for an open log.
+    pub async fn set_aside(mut self, unique: Uuid) -> Result<String, LogError> {
+        // No replay of the journal will reach the log under its new name.
+        self.leave_journal().await?;
+
+        let disk = self.disk.clone();
+        let dir = self.dir.clone();
+        let points = self.writer.points().clone();
+        drop(self);
+        set_aside(&disk, &points, &dir, unique).await
+    }
 }
 
 /// Deletes the log in `dir`, which is not open, in the same way as [`Log::delete`].
@@ -106,7 +119,7 @@ pub async fn delete_dir(
     Ok(())
 }
 
-/// Renames the log in `dir`, which no topic of this cluster has, to a name that is not served.
+/// Renames the log in `dir`, which this node must not serve, to a name that is not served.
 /// Returns the new name. Only an operator removes it.
 pub async fn set_aside(
     disk: &Arc<dyn Disk>,

@@ -23,6 +23,7 @@ mod tiered_start;
 mod unchanged;
 pub(crate) mod unexpected_files;
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use milena_probe::{always, audit, reachable, sometimes};
@@ -34,7 +35,7 @@ use crate::directory::submission::Writer;
 use crate::epochs::LeaderEpochs;
 use crate::error::failed;
 use crate::files::checkpoint::{read_text, replace};
-use crate::files::listing::{list, of_kind};
+use crate::files::listing::of_kind;
 use crate::files::partition_metadata;
 use crate::journal::marker;
 use crate::log::{FileState, StartMarker};
@@ -328,15 +329,18 @@ impl Log {
     /// Reads the log in `dir` up to the first fault without changing anything, for callers that
     /// need data before the log is opened. The data may not be durable. `None` if there is no
     /// segment.
+    ///
+    /// `trusted` begins at the stored start offset, and ends at or below the recovery point. Its
+    /// batches are skipped as far as possible, and the view may lack their producers.
     pub async fn inspect(
         disk: &Arc<dyn Disk>,
         dir: &str,
         config: LogConfig,
+        trusted: Range<Offset>,
     ) -> Result<Option<LogView>, LogError> {
         let io = |what| failed(dir, what);
-        let bases = list(disk, dir, SegmentFile::Log)
-            .await
-            .map_err(io("listing its directory failed"))?;
+        let entries = list_entries(disk, dir).await?;
+        let bases = of_kind(&entries, SegmentFile::Log);
 
         let opener = Opener {
             disk,
@@ -344,16 +348,18 @@ impl Log {
             config,
             now: Timestamp::NONE,
             how: Open::Read,
-            start: Offset::ZERO,
-            recovery_point: Offset::ZERO,
+            start: trusted.start,
+            recovery_point: trusted.end,
             no_loss_below: Offset::ZERO,
             cleaned_to: Offset::ZERO,
         };
 
-        let mut found = opener
-            .scan_all(&bases, Findings::default())
-            .await
-            .map_err(io("reading its segments failed"))?;
+        let found = if trusted.end > Offset::ZERO && !bases.is_empty() {
+            Box::pin(opener.find(&entries, &bases, false)).await
+        } else {
+            opener.scan_all(&bases, Findings::default()).await
+        };
+        let mut found = found.map_err(io("reading its segments failed"))?;
         let Some(active) = found.segments.pop() else {
             return Ok(None);
         };
@@ -474,6 +480,12 @@ pub(crate) struct Opener<'a> {
 impl Opener<'_> {
     pub fn path(&self, base: Offset, file: SegmentFile) -> String {
         join(self.dir, &segment_file(base, file))
+    }
+
+    /// Whether files must stay as they are. Then producer snapshots are not read, since reading a
+    /// broken one removes it.
+    pub fn only_inspects(&self) -> bool {
+        matches!(self.how, Open::Read)
     }
 
     /// Decides what recovery keeps.

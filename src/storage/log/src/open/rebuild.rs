@@ -165,7 +165,7 @@ impl Opener<'_> {
         let first = bases.get(found.adopted).copied().unwrap_or(Offset::ZERO);
         found.epochs.truncate_from_end(first);
 
-        if found.adopted > 0 {
+        if found.adopted > 0 && !self.only_inspects() {
             let start = bases[0];
             let (known, producers) = snapshots::newest(
                 self.disk,
@@ -200,7 +200,7 @@ impl Opener<'_> {
         };
 
         let is_in_doubt = found.snapshots_in_doubt.contains(&first);
-        if !is_in_doubt && !found.snapshots.contains(&first) {
+        if self.only_inspects() || !(is_in_doubt || found.snapshots.contains(&first)) {
             return Ok(());
         }
         let Some(producers) = snapshots::at(self.disk, self.dir, first, self.now).await? else {

@@ -57,6 +57,7 @@ impl Opener<'_> {
                     }
                     resumption.unexpired.insert(end, producers);
                 }
+                _ if self.only_inspects() => {}
                 _ => {
                     tracing::info!(path, "the resume point is torn or outdated, and is removed");
                     snapshots::remove(self.disk, &path).await?;

@@ -356,7 +356,7 @@ impl Log {
         let position = self.active.size;
         match self.add_to_segment(&placed.pieces, placed.bytes).await {
             Ok(()) => {}
-            Err(error) if is_no_space(&error) => return Err(self.undo_write().await),
+            Err(error) if is_no_space(&error) => return Err(Box::pin(self.undo_write()).await),
             Err(error) => return Err(self.fence_io("an append failed", &error)),
         }
 
@@ -395,7 +395,7 @@ impl Log {
         reachable!("log: a transaction was aborted");
         let index = match &self.active.aborted {
             Some(index) => index.clone(),
-            None => TxnIndex::create(&self.disk, &self.dir, self.active.base).await?,
+            None => Box::pin(TxnIndex::create(&self.disk, &self.dir, self.active.base)).await?,
         };
         index.write(aborted).await?;
         Ok(Some(index.grown(aborted.len())))

@@ -29,7 +29,7 @@ impl Log {
                 kept: None,
                 coming_marker: None,
                 allows_tail: false,
-                can_reserve: true,
+                no_tail_until: Instant::default(),
                 recent_bytes: 0,
                 last_append: Instant::default(),
                 readers: Arc::new(Readers::new(journal.runtime())),
@@ -59,7 +59,7 @@ impl Log {
         let Some(coming) = &mut journaling.coming_marker else {
             let journal = &journaling.journal;
             if journaling.small_commits >= COMMITS_UNTIL_BUSY
-                || journaling.recent_bytes >= journal.busy_bytes()
+                || journaling.recent_bytes >= journal.config().busy_bytes()
             {
                 journaling.coming_marker = journal.make_marker(&self.dir);
             }
@@ -118,8 +118,8 @@ impl Log {
         match &self.journaling {
             Some(Journaling { journal, .. }) => {
                 let file = std::slice::from_ref(&self.active.file);
-                let turn = journal.turn_of([self.dir.as_str().into()].into()).await;
-                turn.sync(file).await
+                let _turn = self.writer.0.turn.lock().await;
+                journal.sync_logs(file).await
             }
             None => self.disk.sync(&self.active.file).await,
         }
@@ -143,10 +143,11 @@ impl Log {
         };
 
         // Pending tickets will get entries that no replay applies. This sync covers their bytes.
-        journaling
-            .journal
-            .release(&self.dir, self.writer.id(), &segments)
-            .await?;
+        let turn = self.writer.0.turn.lock().await;
+        journaling.journal.sync_logs(&segments).await?;
+        journaling.journal.forget([self.writer.0.id]);
+        drop(turn);
+
         journaling.kept = None;
         journaling.small_commits = 0;
         journaling.recent_bytes = 0;

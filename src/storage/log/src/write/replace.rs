@@ -5,13 +5,12 @@
 use milena_probe::reachable;
 use milena_types::Uuid;
 
-use crate::deletion::set_aside;
 use crate::{Log, LogError, Removal};
 
 impl Log {
     /// Deletes the log or sets it aside, and creates an empty one at offset 0 with the same
     /// name and topic. Durable when it returns. After a crash in between, there is no log.
-    pub async fn replace(mut self, unique: Uuid, removal: Removal) -> Result<Log, LogError> {
+    pub async fn replace(self, unique: Uuid, removal: Removal) -> Result<Log, LogError> {
         reachable!("log: a log was replaced by an empty one");
         let disk = self.disk.clone();
         let points = self.writer.points().clone();
@@ -23,12 +22,7 @@ impl Log {
 
         match removal {
             Removal::Delete => self.delete(unique).await?,
-            Removal::SetAside => {
-                // No replay of the journal will reach the log under its new name.
-                self.leave_journal().await?;
-                drop(self);
-                set_aside(&disk, &points, &dir, unique).await?;
-            }
+            Removal::SetAside => _ = self.set_aside(unique).await?,
         }
 
         let mut created = Log::create_with(&disk, &points, &dir, topic_id, config).await;

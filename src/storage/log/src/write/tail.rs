@@ -7,14 +7,18 @@ use std::time::Duration;
 use bytes::Bytes;
 use milena_probe::{always, reachable};
 use milena_runtime::io;
+use milena_types::Instant;
 
 use crate::journal::tail::Tail;
+use crate::log::Journaling;
 use crate::{Log, LogError};
 
 /// A log without an append for this long is no longer busy.
 pub const CALM_AFTER: Duration = Duration::from_secs(1);
 /// This many appends make a log busy, however small they are.
 const APPENDS_UNTIL_BUSY: u64 = 32;
+/// A log that had to do without its tail gets none for this long.
+const WRITE_THROUGH_FOR: Duration = Duration::from_secs(10);
 
 impl Log {
     /// Says whether appends may stay in memory, where a kill loses them unless they are committed. An
@@ -22,6 +26,15 @@ impl Log {
     pub fn allow_tail(&mut self, is_allowed: bool) {
         if let Some(journaling) = &mut self.journaling {
             journaling.allows_tail = is_allowed;
+        }
+    }
+
+    /// Lets the appends of the next seconds reach the file before they return, so that they survive a
+    /// kill without a commit.
+    pub fn write_through(&mut self) {
+        if let Some(journaling) = &mut self.journaling {
+            let now = journaling.journal.runtime().clock.now();
+            journaling.no_tail_until = now.after(WRITE_THROUGH_FOR);
         }
     }
 
@@ -41,31 +54,29 @@ impl Log {
     /// Adds `pieces`, which have `bytes` bytes, to the active segment.
     pub(crate) async fn add_to_segment(&mut self, pieces: &[Bytes], bytes: u64) -> io::Result<()> {
         let position = u64::from(self.active.size);
-        if self.keeps_tail(bytes)
+        if let Some(now) = self
+            .journaling
+            .as_ref()
+            .map(|used| used.journal.runtime().clock.now())
+            && self.keeps_tail(bytes, now)
             && let Some(tail) = Tail::of(&self.active.file)
-            && let Some(journaling) = &mut self.journaling
+            && let Some(Journaling { journal, .. }) = &self.journaling
         {
-            let mut pushed = tail.push(position..position + bytes, pieces);
-            if pushed.is_none() {
-                match Box::pin(tail.make_room(bytes)).await {
-                    Ok(()) => pushed = tail.push(position..position + bytes, pieces),
-                    Err(error) => {
-                        journaling.can_reserve = error.kind() != io::ErrorKind::Unsupported
-                    }
-                }
+            let mut is_full = tail.push(position..position + bytes, pieces, now);
+            if is_full.is_none() && Box::pin(tail.make_room(bytes)).await.is_ok() {
+                is_full = tail.push(position..position + bytes, pieces, now);
             }
 
-            let journal = &journaling.journal;
-            match pushed {
-                Some(unwritten) if unwritten <= journal.tail_bytes_max() => return Ok(()),
-                Some(_) => {
+            match is_full {
+                Some(false) => return Ok(()),
+                Some(true) => {
                     reachable!("tail: an append waited because the memory was used up");
-                    return journal.or_fence(Box::pin(tail.write_out()).await);
+                    return journal.or_fence(Box::pin(tail.write_out()).await.map(drop));
                 }
                 // The write below shows whether the disk is full or broken.
                 None => {
                     reachable!("tail: no space could be reserved");
-                    journaling.recent_bytes = 0;
+                    self.write_through();
                 }
             }
         }
@@ -78,12 +89,12 @@ impl Log {
 
     /// Notes an append of `bytes`, and begins a tail if that makes the log busy. Returns whether the
     /// append belongs there.
-    fn keeps_tail(&mut self, bytes: u64) -> bool {
+    fn keeps_tail(&mut self, bytes: u64, now: Instant) -> bool {
         let has_tail = self.has_tail();
         let Some(journaling) = &mut self.journaling else {
             return false;
         };
-        if !journaling.allows_tail || !journaling.can_reserve || self.config.preallocate {
+        if !journaling.allows_tail || now < journaling.no_tail_until || self.config.preallocate {
             return false;
         }
         if has_tail {
@@ -95,13 +106,13 @@ impl Log {
         }
 
         let journal = &journaling.journal;
-        let now = journal.runtime().clock.now();
+        let busy_bytes = journal.config().busy_bytes();
         if now.since(journaling.last_append) >= CALM_AFTER {
             journaling.recent_bytes = 0;
         }
         journaling.last_append = now;
-        journaling.recent_bytes += bytes.max(journal.busy_bytes() / APPENDS_UNTIL_BUSY);
-        if journaling.recent_bytes < journal.busy_bytes() || journaling.marker.is_none() {
+        journaling.recent_bytes += bytes.max(busy_bytes / APPENDS_UNTIL_BUSY);
+        if journaling.recent_bytes < busy_bytes || journaling.marker.is_none() {
             return false;
         }
 

@@ -51,6 +51,25 @@ fn an_entry_waits_for_the_segment_of_its_own_log_only() {
 }
 
 #[test]
+fn a_ticket_for_the_segment_does_not_pass_those_on_a_shelf() {
+    let story = Story::new(ROOMY);
+    let mut log = story.busy_log(DIR);
+
+    // The second ticket opens the shelf, and the third waits there.
+    inject(&story, JOURNAL, DiskEffect::Slow(LONG));
+    for value in ["apple", "pear", "plum"] {
+        submit(&story, &mut log, value);
+    }
+    submit_to_segment(&story, &mut log, "quince");
+    assert_eq!(log.pending_syncs(), 4);
+
+    story.wait(LONG);
+    assert_eq!(log.pending_syncs(), 0);
+    let values = story.after_power_loss().values(DIR);
+    assert_eq!(values, ["apple", "pear", "plum", "quince"]);
+}
+
+#[test]
 fn a_background_sync_holds_up_only_another_sync_of_the_same_log() {
     let story = Story::new(ROOMY);
     let mut slow = story.busy_log(DIR);

@@ -1,5 +1,8 @@
 //! Tests of the records that a busy log keeps in memory.
 
+use std::sync::Arc;
+
+use bytes::Bytes;
 use futures_util::FutureExt;
 use milena_log::{AppendError, JournalConfig, Log, LogConfig};
 use milena_types::LeaderEpoch;
@@ -40,6 +43,21 @@ fn an_append_awaits_nothing_and_is_read_from_memory() {
 }
 
 #[test]
+fn a_batch_keeps_the_memory_of_its_request_until_it_is_committed() {
+    let story = Story::new(ROOMY);
+    let mut log = padded_log(&story);
+    let mut batch = record("key", &"x".repeat(10_000));
+    let request: Arc<[u8]> = batch.bytes.to_vec().into();
+    batch.bytes = Bytes::from_owner(request.clone());
+
+    block_on(log.append(vec![batch], LeaderEpoch(0), NOW)).unwrap();
+    assert_eq!(Arc::strong_count(&request), 2);
+
+    story.commit(&mut log, "apple");
+    assert_eq!(Arc::strong_count(&request), 1);
+}
+
+#[test]
 fn a_kill_loses_only_what_was_not_committed() {
     let story = Story::new(ROOMY);
     let mut log = padded_log(&story);
@@ -64,6 +82,33 @@ fn a_log_that_may_have_no_tail_writes_each_append() {
     append(&mut log, "pear");
     assert!(is_in_segments(&story.disk, DIR, "apple"));
     assert_eq!(file_len(&story), log.size());
+}
+
+#[test]
+fn an_append_that_is_written_through_survives_a_kill_without_a_commit() {
+    let story = Story::new(ROOMY);
+    let mut log = padded_log(&story);
+    log.write_through();
+    append(&mut log, "apple");
+
+    story.disk.kill();
+    let story = Story::on(story.disk, ROOMY);
+    assert_eq!(story.values(DIR).last().unwrap(), "apple");
+}
+
+#[test]
+fn without_a_flood_records_are_cached_for_a_reader_that_comes_later() {
+    let story = Story::new(JournalConfig {
+        flood_rate: 1 << 20,
+        ..ROOMY
+    });
+    let mut log = story.busy_log(DIR);
+    for (bytes, is_cached) in [(5000, true), (5000, true), (200_000, false), (5000, true)] {
+        story.commit(&mut log, &"x".repeat(bytes));
+        story.wait_for_upkeep();
+        assert!(log.has_tail());
+        assert_eq!(file_len(&story) == log.size(), is_cached);
+    }
 }
 
 #[test]
@@ -115,7 +160,8 @@ fn a_disk_that_fills_up_has_room_for_what_was_acknowledged() {
 
     let control = &story.disk.control;
     control.set_capacity(Some(control.used()));
-    let batch = record("key", &"z".repeat(200_000));
+    // This is more than the log has reserved ahead.
+    let batch = record("key", &"z".repeat(3_000_000));
     let refused = block_on(log.append(vec![batch], LeaderEpoch(0), NOW));
     assert!(matches!(refused, Err(AppendError::NoSpace { .. })));
 

@@ -12,7 +12,7 @@ use std::sync::{Arc, OnceLock};
 
 use rustix::fs::{
     FallocateFlags, Mode, OFlags, PROC_SUPER_MAGIC, fallocate, fcntl_getfl, fcntl_setfl, fdatasync,
-    fstatfs, fstatvfs, sendfile, statfs,
+    fstatfs, fstatvfs, ioctl_getflags, sendfile, statfs,
 };
 use rustix::io::{Errno, ReadWriteFlags, preadv2, retry_on_intr};
 use rustix::rand::{GetRandomFlags, getrandom};
@@ -21,6 +21,8 @@ use super::{ProcessUsage, System, WholeFileSystem};
 
 /// From `fcntl.h`. The `libc` crate lacks it.
 const F_SETSIG: libc::c_int = 10;
+/// `FS_EXTENT_FL`, which only files of ext4 have.
+const EXT4_EXTENTS: u32 = 0x8_0000;
 
 const HUGE_PAGE: usize = 2 << 20;
 /// The last twentieth of a disk and this many bytes are not reserved, because other files may need them sooner.
@@ -48,13 +50,6 @@ impl System for Linux {
     fn read_cached(&self, file: &File, offset: u64, buffer: &mut [u8]) -> Result<usize, Errno> {
         let mut buffers = [IoSliceMut::new(buffer)];
         preadv2(file, &mut buffers, offset, ReadWriteFlags::NOWAIT)
-    }
-
-    fn start_write_back(&self, file: &File, range: Range<u64>) {
-        // As with the kernel's own write-back, the next sync reports a failure. A flag that waits
-        // for the disk would take that error away from it.
-        let len = range.end - range.start;
-        let _ = sync_range(file, range.start, len, libc::SYNC_FILE_RANGE_WRITE);
     }
 
     fn reserve(&self, file: &File, range: Range<u64>) -> io::Result<()> {
@@ -204,15 +199,20 @@ fn name_of(stat: &rustix::fs::StatFs) -> Option<&'static str> {
 /// ZFS or btrfs, needs new space for each write, whatever was allocated before.
 fn is_written_in_place(file: &File) -> bool {
     let name = fstatfs(file).ok().and_then(|stat| name_of(&stat));
-    matches!(name, Some("ext4" | "xfs" | "tmpfs"))
+    match name {
+        Some("ext4" | "xfs" | "tmpfs") => true,
+        // It hides the file system below it, but passes on the flags of a file.
+        Some("overlay") => ioctl_getflags(file).is_ok_and(|flags| flags.bits() & EXT4_EXTENTS != 0),
+        _ => false,
+    }
 }
 
-/// Calls sync_file_range(2). A `len` of 0 means up to the end of the file.
+/// Calls sync_file_range(2) for the whole file.
 #[expect(unsafe_code, reason = "rustix does not support this system call")]
-fn sync_range(file: &File, offset: u64, len: u64, flags: libc::c_uint) -> io::Result<()> {
+fn sync_range(file: &File, flags: libc::c_uint) -> io::Result<()> {
     let fd = file.as_raw_fd();
     // SAFETY: the descriptor stays open while `file` is borrowed, and no memory is passed.
-    match unsafe { libc::sync_file_range(fd, offset.cast_signed(), len.cast_signed(), flags) } {
+    match unsafe { libc::sync_file_range(fd, 0, 0, flags) } {
         0 => Ok(()),
         _ => Err(io::Error::last_os_error()),
     }

@@ -68,7 +68,7 @@ impl Whole {
             return Ok(rustix::fs::fdatasync(file)?);
         }
 
-        sync_range(file, 0, 0, libc::SYNC_FILE_RANGE_WRITE)
+        sync_range(file, libc::SYNC_FILE_RANGE_WRITE)
     }
 }
 
@@ -89,7 +89,7 @@ impl WholeFileSystem for Whole {
 
         for (file, result) in files.iter().zip(&mut results) {
             let ended = match whole {
-                Ok(()) => sync_range(file, 0, 0, libc::SYNC_FILE_RANGE_WAIT_BEFORE),
+                Ok(()) => sync_range(file, libc::SYNC_FILE_RANGE_WAIT_BEFORE),
                 Err(error) => Err(error.into()),
             };
             if result.is_ok() {
