@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use milena_metadata::{Image, Usage};
+use milena_metadata::{Comeback, Image, Usage};
 use milena_types::{ErrorCode, Instant, NodeId};
 use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use milena_wire::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
@@ -12,10 +12,6 @@ use milena_wire::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
 /// A broker that has left so many requests for its usage unanswered cannot report it: it is Apache
 /// Kafka or an earlier release, or a disk hangs.
 const UNANSWERED_MAX: u32 = 5;
-/// A broker that has served for so long is back, even if some replica is still out of sync.
-const STEADY: Duration = Duration::from_secs(300);
-/// With so many starts since it was last back, a broker is away even while it runs.
-const LOOPING_STARTS: u32 = 3;
 
 /// The brokers, as one active controller knows them.
 #[derive(Clone, Debug)]
@@ -35,8 +31,7 @@ struct Heard {
     is_serving: bool,
     /// The last heartbeat at which it was back.
     served_at: Option<Instant>,
-    /// How often it has begun to serve since then.
-    starts: u32,
+    is_looping: bool,
     usage: Option<(Instant, Usage)>,
     unanswered: u32,
 }
@@ -56,6 +51,7 @@ impl Attendance {
     pub fn hear(
         &mut self,
         image: &Image,
+        comeback: Comeback,
         heartbeat: &BrokerHeartbeatRequest,
         answer: &mut BrokerHeartbeatResponse,
         now: Instant,
@@ -86,11 +82,9 @@ impl Attendance {
             return false;
         }
 
-        // So does one that always ends before it has caught up. Only such a broker costs a search.
-        let has_started = !has_stayed && (heard.served_at.is_some() || !image.is_active(id));
-        heard.starts = heard.starts.saturating_add(has_started.into());
-        if heard.starts == 0 || now.since(heard.changed_at) >= STEADY || is_in_sync(image, id) {
-            heard.starts = 0;
+        // So does one that always ends before it has caught up.
+        heard.is_looping = comeback == Comeback::Looping;
+        if comeback == Comeback::Complete {
             heard.served_at = Some(now);
         }
 
@@ -129,9 +123,7 @@ impl Attendance {
 
     /// Whether the broker starts again and again, and never catches up.
     pub(crate) fn is_looping(&self, id: NodeId) -> bool {
-        self.brokers
-            .get(&id)
-            .is_some_and(|heard| heard.starts >= LOOPING_STARTS)
+        self.brokers.get(&id).is_some_and(|heard| heard.is_looping)
     }
 
     /// Whether the broker has served under this controller.
@@ -166,15 +158,4 @@ impl Attendance {
         let heard = self.brokers.get(&id);
         heard.is_none_or(|heard| heard.usage.is_none() && heard.unanswered <= UNANSWERED_MAX)
     }
-}
-
-/// Whether the broker is in the ISR wherever it has a leader to follow, apart from moves to it.
-fn is_in_sync(image: &Image, id: NodeId) -> bool {
-    let mut partitions = image.topics().flat_map(|topic| topic.partitions.values());
-    partitions.all(|partition| {
-        let must_follow = partition.leader.is_some()
-            && partition.replicas.contains(&id)
-            && !partition.adding.contains(&id);
-        !must_follow || partition.isr.contains(&id)
-    })
 }

@@ -26,7 +26,7 @@ use crate::requester::Requester;
 use crate::requests::{Reply, Request};
 use crate::sessions::Sessions;
 use crate::settings::Settings;
-use crate::sickness::{Sidelined, Sidelines, Symptoms};
+use crate::sickness::{Comeback, Sidelined, Sidelines, Symptoms};
 
 /// Identifies a request until its reply is sent.
 pub type Token = u64;
@@ -158,6 +158,11 @@ impl Metadata {
         self.sidelines.current()
     }
 
+    /// How far `broker` has come since it last began to serve.
+    pub fn comeback(&self, broker: NodeId) -> Comeback {
+        self.sidelines.restarts.comeback(broker)
+    }
+
     /// The brokers with a disk that is at its limit, and the bytes per second that it was given.
     pub fn strained(&self) -> BTreeMap<NodeId, u64> {
         self.sidelines.strained()
@@ -281,6 +286,11 @@ impl Metadata {
                 ));
             }
 
+            if !response.is_fenced {
+                sidelines
+                    .restarts
+                    .note_serving(image, NodeId(broker), now.monotonic);
+            }
             let verdict = decide::judge_symptoms(
                 image,
                 sessions,
@@ -390,7 +400,7 @@ impl Metadata {
                 with_reply(decided, Reply::AssignDirectories)
             }
             Request::ElectLeaders(body) => {
-                let decided = decide::elect_leaders(image, &body);
+                let decided = decide::elect_leaders(image, sidelines.current(), &body);
                 with_reply(decided, Reply::ElectLeaders)
             }
             Request::UnregisterBroker(body) => {

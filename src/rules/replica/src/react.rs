@@ -197,8 +197,7 @@ impl Replica {
         };
 
         let high_watermark = self.high_watermark;
-        let active = self.active.clone();
-        let Some(leader) = self.leader_mut() else {
+        let Role::Leads(leader) = &mut self.role else {
             return;
         };
 
@@ -214,7 +213,8 @@ impl Replica {
             actions.push(Action::ReviewWaiters);
         }
 
-        if let Some(joined) = isr::with_joined(leader, fetch.replica, high_watermark, &active) {
+        if let Some(joined) = isr::with_joined(leader, fetch.replica, high_watermark, &self.active)
+        {
             sometimes!("a leader proposed to add a follower to the ISR");
             self.propose(joined, actions);
         }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use milena_batch::Compression;
 use milena_config::TelemetryConfig;
+use milena_machine::SharedLimit;
 use milena_types::{ErrorCode, Instant, Uuid};
 use milena_wire::Str;
 use milena_wire::messages::get_telemetry_subscriptions_response::GetTelemetrySubscriptionsResponse;
@@ -39,8 +40,8 @@ pub struct Clients {
     instances: BTreeMap<Uuid, Instance>,
     /// The same instances, by the time of their last request.
     by_last_request: BTreeSet<(Instant, Uuid)>,
-    /// The series of all instances.
-    series: usize,
+    /// The series of all instances, by principal.
+    series: SharedLimit<String>,
     last_sweep: Instant,
     counts: Counts,
 }
@@ -76,7 +77,7 @@ impl Clients {
             config,
             instances: BTreeMap::new(),
             by_last_request: BTreeSet::new(),
-            series: 0,
+            series: SharedLimit::new(config.max_series),
             last_sweep: Instant::default(),
             counts: Counts::default(),
         }
@@ -173,14 +174,14 @@ impl Clients {
             return;
         };
 
-        self.series -= instance.drop_series();
-        let room = self.config.max_series - self.series;
+        instance.drop_series(&mut self.series);
+        let room = self.series.room(&client.principal);
         self.counts.dropped_points += series.len().saturating_sub(room) as u64;
         series.truncate(room);
         series.shrink_to_fit();
 
         if !series.is_empty() {
-            self.series += series.len();
+            self.series.take(&client.principal, series.len());
             instance.last_push = Some(Arc::new(LastPush::new(client, series)));
         }
     }
@@ -203,7 +204,7 @@ impl Clients {
             limits: [
                 (
                     "milena.telemetry.max.series",
-                    self.series,
+                    self.series.total(),
                     self.config.max_series,
                 ),
                 ("telemetry.clients", self.instances.len(), INSTANCES_MAX),
@@ -242,7 +243,7 @@ impl Clients {
 
             // No push would ever replace them.
             if subscription.metrics.is_empty() {
-                self.series -= instance.drop_series();
+                instance.drop_series(&mut self.series);
             }
         }
         instance
@@ -269,7 +270,7 @@ impl Clients {
     fn remove(&mut self, id: Uuid) {
         if let Some(mut instance) = self.instances.remove(&id) {
             self.by_last_request.remove(&(instance.last_request, id));
-            self.series -= instance.drop_series();
+            instance.drop_series(&mut self.series);
         }
     }
 }
@@ -284,8 +285,10 @@ impl Instance {
         }
     }
 
-    /// Forgets the last push, and returns the number of its series.
-    fn drop_series(&mut self) -> usize {
-        self.last_push.take().map_or(0, |push| push.series.len())
+    /// Forgets the last push, and frees its room in `limit`.
+    fn drop_series(&mut self, limit: &mut SharedLimit<String>) {
+        if let Some(push) = self.last_push.take() {
+            limit.release(&push.principal, push.series.len());
+        }
     }
 }

@@ -47,6 +47,7 @@ pub(crate) struct Counts {
 #[derive(Debug)]
 pub(crate) struct LastPush {
     client: [(&'static str, String); 6],
+    pub(crate) principal: String,
     pub(crate) series: Vec<Series>,
 }
 
@@ -70,6 +71,7 @@ impl LastPush {
                 ("client_source_address", client.host.clone()),
                 ("principal", cut(Some(client.principal.as_str()))),
             ],
+            principal: client.principal.clone(),
             series,
         }
     }

@@ -329,6 +329,21 @@ fn series_are_limited_and_their_room_returns_when_a_client_falls_silent() {
 }
 
 #[test]
+fn the_series_of_one_user_leave_room_for_another() {
+    let mut broker = Broker::new();
+    for number in 1..=3 {
+        assert_eq!(broker.push(&client(number), gauges(1_500)), Ok(()));
+    }
+
+    let other = Client {
+        principal: "User:bo".to_owned(),
+        ..client(4)
+    };
+    assert_eq!(broker.push(&other, gauges(200)), Ok(()));
+    assert_eq!(broker.series(), CONFIG.max_series + 200);
+}
+
+#[test]
 fn ever_new_clients_displace_the_one_that_was_silent_longest() {
     let mut broker = Broker::new();
     assert_eq!(broker.push(&client(0), gauges(5)), Ok(()));

@@ -232,26 +232,14 @@ fn positions(
 
 async fn history(observer: &Observer, id: &str, group: &GroupDescription) -> Vec<Event> {
     let subject = Subject::Group(id.to_owned());
-    let mut history = observer
-        .broker_history(group.coordinator, subject.clone())
-        .await;
+    if group.group_type != GroupType::Share {
+        return observer.broker_history(group.coordinator, subject).await;
+    }
 
     // Share coordinators record the losses of logs, and any broker can be one.
-    if group.group_type == GroupType::Share {
-        let cluster = observer.client.cluster().await;
-        let mut questions = Vec::new();
-        for &broker in cluster.brokers.keys() {
-            if broker != group.coordinator {
-                questions.push(observer.broker_history(broker, subject.clone()));
-            }
-        }
-
-        let mut losses = join_all(questions).await.concat();
-        losses.retain(|event| event.kind == EventKind::UncleanElection);
-        history.extend(losses);
-        history.sort_by_key(|event| event.time);
-    }
-    history
+    observer
+        .history_of_all_brokers(group.coordinator, subject, EventKind::UncleanElection)
+        .await
 }
 
 /// As in Kafka, a topology is shown only to a user who may describe all its topics.

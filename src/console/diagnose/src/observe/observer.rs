@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use milena_client::{Client, ClientError, RpcClient, RpcError};
-use milena_history::{Answer, Event, Question, Sample, Subject};
+use milena_history::{Answer, Event, EventKind, Question, Sample, Subject};
 use milena_runtime::{BoxFuture, Shared};
 use milena_types::{ErrorCode, NodeId, Timestamp, TopicPartition};
 use serde::Serialize;
@@ -214,6 +215,25 @@ impl Observer {
 
         let answer = self.ask(broker, Question::BrokerHistory(subject)).await;
         answer.map(|answer| answer.items).unwrap_or_default()
+    }
+
+    /// What `coordinator` has recorded about `subject`, with the other brokers' events of one `kind`.
+    pub(crate) async fn history_of_all_brokers(
+        &self,
+        coordinator: NodeId,
+        subject: Subject,
+        kind: EventKind,
+    ) -> Vec<Event> {
+        let mut history = self.broker_history(coordinator, subject.clone()).await;
+
+        let cluster = self.client.cluster().await;
+        let others = cluster.brokers.keys().filter(|id| **id != coordinator);
+        let questions = others.map(|&broker| self.broker_history(broker, subject.clone()));
+        let elsewhere = join_all(Vec::from_iter(questions)).await.concat();
+
+        history.extend(elsewhere.into_iter().filter(|event| event.kind == kind));
+        history.sort_by_key(|event| event.time);
+        history
     }
 
     /// What the active controller has recorded about `subject`.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use milena_client::{
     ClientError, OffsetSpec, TransactionDescription, TransactionFilter, TransactionState,
 };
-use milena_history::Subject;
+use milena_history::{EventKind, Subject};
 use milena_types::{Isolation, Offset, TopicPartition};
 
 use super::observer::{Observer, topics_of};
@@ -39,11 +39,13 @@ pub(crate) async fn facts(observer: &Observer, id: &str) -> Result<TransactionFa
 
     observer.keep_visible(&mut transaction.partitions).await;
 
+    // The leader of a partition refuses a fenced producer without asking the coordinator.
     let subject = Subject::Transaction(id.to_owned());
+    let history = observer
+        .history_of_all_brokers(transaction.coordinator, subject, EventKind::ProducerFenced)
+        .await;
     Ok(TransactionFacts {
-        history: observer
-            .broker_history(transaction.coordinator, subject)
-            .await,
+        history,
         transaction,
         lacks_markers,
     })

@@ -50,7 +50,7 @@ fn unrehearsed(status: &BackupStatus, now: Timestamp) -> Option<Finding> {
         None => format!("the backup to {url} has passed no rehearsal"),
     };
     let advice = if problem.is_some() {
-        "run `milena backup verify`, mend the cause, and rehearse again"
+        "run `milena backup verify`, fix the cause, and rehearse again"
     } else {
         "run `milena backup rehearse`; `rehearse.interval` in the backup's file repeats it"
     };

@@ -139,7 +139,7 @@ fn sidelined(facts: &BrokerFacts) -> Option<Finding> {
         "replicas of broker {} stay out of the ISR wherever enough others are in sync",
         facts.id
     );
-    let advice = "mend its disk or its network; the replicas then return by themselves";
+    let advice = "fix its disk, its network, or what makes it restart; once it has recovered, the replicas return by themselves within five minutes";
     Some(Finding::error("sidelined", what, advice).caused_by(Some(cause)))
 }
 

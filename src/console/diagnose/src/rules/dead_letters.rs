@@ -22,7 +22,7 @@ pub(crate) fn finding(unread: &Unread) -> Finding {
         count(unread.offsets, "dead letter")
     );
     let advice = format!(
-        "mend the cause, and then send them back on the topic's page of the console, or with \
+        "fix the cause, and then send them back on the topic's page of the console, or with \
          `milena topic send-back {}`; or delete them",
         last_argument(topic.as_str())
     );

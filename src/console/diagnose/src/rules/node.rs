@@ -121,15 +121,18 @@ fn open_files(node: &str, facts: &NodeFacts) -> Option<Finding> {
 }
 
 fn set_aside(node: &str, facts: &NodeFacts) -> Option<Finding> {
+    // Only a 0 shows that the files were removed. A disk that hangs or has failed reports nothing.
+    let directories = facts.series("milena_set_aside_directories");
+    let kept = directories.map(|sample| sample.value).reduce(f64::max);
+    if kept == Some(0.0) {
+        return None;
+    }
+
     let mut counters = facts.series("milena_set_aside_records_total");
     let what = if let Some(counter) = counters.find(|counter| counter.value > 0.0) {
         let records = count(counter.value, "acknowledged record");
         format!("{node} has set aside {records} since its start")
-    } else if facts
-        .series("milena_set_aside_directories")
-        .next()
-        .is_some()
-    {
+    } else if kept.is_some() {
         format!("{node} keeps acknowledged records that it set aside before its start")
     } else {
         return None;
@@ -155,6 +158,11 @@ fn limit(node: &str, facts: &NodeFacts, used: &Sample) -> Option<Finding> {
         return None;
     }
 
+    // This label is older than its setting.
+    let name = match name {
+        "group.coordinator.bytes" => "milena.group.coordinator.max.bytes",
+        name => name,
+    };
     let what = format!("{node} uses {} of {max} of its limit {name}", used.value);
     let advice = if name.starts_with("descriptors.") {
         RAISE_OPEN_FILES

@@ -145,7 +145,7 @@ impl Audit {
             count => format!(" (and {} more)", count - 1),
         };
         Some(format!(
-            "{}{others}; mend that, or give {}",
+            "{}{others}; fix that, or give {}",
             refused[0].text,
             flags.join(" ")
         ))

@@ -341,8 +341,14 @@ impl Lab {
         let Reply::Heartbeat(mut answer) = self.ask(Request::Heartbeat(heartbeat.clone())) else {
             panic!("a heartbeat got another answer");
         };
-        self.attendance
-            .hear(&before, &heartbeat, &mut answer, self.now.monotonic);
+        let comeback = self.metadata.comeback(NodeId(id));
+        self.attendance.hear(
+            &before,
+            comeback,
+            &heartbeat,
+            &mut answer,
+            self.now.monotonic,
+        );
     }
 
     /// Each leader takes all serving replicas into its ISR.

@@ -31,9 +31,6 @@ const LINKS_SETTLE: Duration = Duration::from_secs(1);
 /// A paused broker is not reached either, but that is a matter for its session. So a link counts as
 /// broken only after both ends have sent heartbeats for this long.
 const BOTH_ENDS_ALIVE: Duration = Duration::from_millis(1500);
-/// A leader that is replaced loses what it has acknowledged alone. So such a broker gets this much
-/// time for its links to heal.
-const LONE_LEADER_PATIENCE: Duration = Duration::from_secs(12);
 
 /// The last symptoms of an active broker.
 #[derive(Debug)]
@@ -48,7 +45,8 @@ pub(super) struct Report {
 
 pub(super) type Reports = BTreeMap<i32, Report>;
 
-pub(super) fn diagnose(reports: &Reports, now: Instant) -> Vec<Sidelined> {
+/// What is sick now. `sidelined` is what was found earlier, and has not returned yet.
+pub(super) fn diagnose(reports: &Reports, sidelined: &[Sidelined], now: Instant) -> Vec<Sidelined> {
     let mut sick = Vec::new();
     let mut blocked = Vec::new();
     let mut without_metadata = Vec::new();
@@ -79,7 +77,7 @@ pub(super) fn diagnose(reports: &Reports, now: Instant) -> Vec<Sidelined> {
     // If a broker has several of these, the verdict names the last one.
     let whole_brokers = [
         (Sickness::Blocked, blocked),
-        (Sickness::Unreachable, cut_off(reports, now)),
+        (Sickness::Unreachable, cut_off(reports, sidelined, now)),
         (Sickness::MissesMetadata, without_metadata),
     ];
 
@@ -117,10 +115,19 @@ fn disk_sickness(
         return None;
     }
 
+    let hangs = disk.is_hung || disk.is_unreadable;
+
+    // A saturated disk waits all the time, so there a stall can stand out only by its length.
+    let dwarfs_waits_of = |other: &DiskSymptoms| {
+        other
+            .longest_wait_ms
+            .is_some_and(|longest| longest <= disk.delay_ms / DELAY_FACTOR)
+    };
+    let stands_out = hangs && disk.delay_ms >= UNMATCHED_MS && dwarfs_waits_of(disk);
+
     // Load slows a disk down long before it stops it. So if one stall is most of all waits, a peer
     // with less load is enough, and the busiest disk of a cluster can be found to hang.
-    let hangs = disk.is_hung || disk.is_unreadable;
-    let is_sudden = hangs && disk.delay_ms >= disk.waited_ms / 2;
+    let is_sudden = stands_out || (hangs && disk.delay_ms >= disk.waited_ms / 2);
     let load_needed = if disk.load <= LIGHT_LOAD {
         0
     } else if is_sudden {
@@ -136,8 +143,9 @@ fn disk_sickness(
         .filter(|peer| !peer.is_full);
     let peers = Vec::from_iter(peers);
     let is_better = |peer: &DiskSymptoms| {
-        peer.delay_ms <= disk.delay_ms / DELAY_FACTOR
-            && peer.waited_ms <= disk.waited_ms / WAIT_FACTOR
+        let waits_less =
+            peer.waited_ms <= disk.waited_ms / WAIT_FACTOR || (stands_out && dwarfs_waits_of(peer));
+        waits_less && peer.delay_ms <= disk.delay_ms / DELAY_FACTOR
     };
     let comparable = || peers.iter().filter(|peer| peer.load >= load_needed);
     let better = comparable().filter(|peer| is_better(peer)).count();
@@ -162,7 +170,7 @@ fn disk_sickness(
 }
 
 /// A few brokers without which no link between a follower and its leader is broken.
-fn cut_off(reports: &Reports, now: Instant) -> Vec<i32> {
+fn cut_off(reports: &Reports, sidelined: &[Sidelined], now: Instant) -> Vec<i32> {
     let mut broken = BTreeMap::new();
     for (&follower, report) in reports {
         for &leader in &report.symptoms.unreachable {
@@ -179,27 +187,26 @@ fn cut_off(reports: &Reports, now: Instant) -> Vec<i32> {
         }
     }
 
-    // The broker with the most broken links goes first. Of equal ones, the one that is not reached.
+    // The broker with the most broken links goes first. Of equal ones, it is the one that is sidelined
+    // already, because links heal one after the other. Otherwise it is the one that is not reached.
     let mut blamed = Vec::new();
     let mut suspects = 0;
     while !broken.is_empty() {
         let suspicion = |broker: &i32| {
             let outgoing = broken.keys().filter(|(from, _)| from == broker).count();
             let incoming = broken.keys().filter(|(_, to)| to == broker).count();
-            (outgoing + incoming, Reverse(outgoing))
+            let is_sidelined = sidelined
+                .iter()
+                .any(|case| case.broker == *broker && case.directory.is_none());
+            (outgoing + incoming, is_sidelined, Reverse(outgoing))
         };
         let worst = reports.keys().copied().max_by_key(suspicion);
         let worst = worst.expect("both ends of a link have reported");
 
-        let patience = if reports[&worst].symptoms.acknowledges_alone {
-            LONE_LEADER_PATIENCE
-        } else {
-            BOTH_ENDS_ALIVE
-        };
         let is_own = |&(from, to): &(i32, i32)| from == worst || to == worst;
         if broken
             .iter()
-            .any(|(link, broken_for)| is_own(link) && *broken_for >= patience)
+            .any(|(link, broken_for)| is_own(link) && *broken_for >= BOTH_ENDS_ALIVE)
         {
             blamed.push(worst);
         }

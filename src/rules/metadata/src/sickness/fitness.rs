@@ -42,6 +42,8 @@ pub(crate) fn fitness(all: &[Sidelined], partition: &Partition, broker: NodeId) 
 
         worst = worst.min(match sidelined.sickness {
             _ if !is_affected => Fitness::Healthy,
+            // Joining its ISRs is how it shows that the loop has ended.
+            Sickness::Restarting => Fitness::Healthy,
             _ if sidelined.may_be_slow => Fitness::Weak,
             Sickness::Slow | Sickness::Unreadable | Sickness::Recovering => Fitness::Weak,
             _ => Fitness::Stopped,

@@ -52,6 +52,8 @@ pub struct DiskSymptoms {
     /// The milliseconds in about the last half minute for which it made no progress.
     #[serde(rename = "slowest_ms")]
     pub waited_ms: u64,
+    /// The longest of those waits that has ended. Earlier releases do not report it.
+    pub longest_wait_ms: Option<u64>,
     /// The most bytes per second that it was given in that time.
     pub load: u64,
 }
@@ -65,6 +67,9 @@ pub struct LeaderClaim {
     pub partition: i32,
     /// The leader epoch.
     pub epoch: i32,
+    /// Whether all appends of that epoch had `acks=all`.
+    #[serde(default)]
+    pub is_replicated: bool,
 }
 
 /// The controller's answer to [`Symptoms`].
@@ -73,6 +78,8 @@ pub struct LeaderClaim {
 pub struct Verdict {
     /// What is sidelined in the whole cluster.
     pub sidelined: Vec<Sidelined>,
+    /// The same for crash loops. In `sidelined`, earlier releases would keep them out of their ISRs.
+    pub restarting: Vec<Sidelined>,
     /// The claims that are over. A broker with a sick disk may be unable to apply that metadata.
     pub deposed: Vec<LeaderClaim>,
     /// The offset of the controller's last metadata record.
@@ -121,6 +128,8 @@ pub enum Sickness {
     MissesMetadata,
     /// The threads that serve clients and replication are blocked.
     Blocked,
+    /// The broker starts again and again, and never catches up.
+    Restarting,
     /// The sickness is over, but its probation is not.
     Recovering,
     /// A reason of a later release.
@@ -169,6 +178,9 @@ impl Sickness {
             Sickness::Unreachable => "connections between it and other brokers fail".to_owned(),
             Sickness::MissesMetadata => "the disk of its metadata log takes no writes".to_owned(),
             Sickness::Blocked => "its threads for clients and replication are blocked".to_owned(),
+            Sickness::Restarting => {
+                "it keeps restarting or losing its session before it has caught up".to_owned()
+            }
             Sickness::Recovering => "it has recovered only a short time ago".to_owned(),
             Sickness::Other => "the controller finds it sick".to_owned(),
         }

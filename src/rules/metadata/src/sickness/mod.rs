@@ -3,7 +3,8 @@
 //!
 //! 1. Each heartbeat carries the broker's [`Symptoms`]. A broker cannot judge them, since it does
 //!    not know whether its peers are any better.
-//! 2. `diagnosis` compares them, and names the disks and brokers that are sick now.
+//! 2. `diagnosis` compares them, and names the disks and brokers that are sick now. `restarts` adds
+//!    those in a crash loop.
 //! 3. `sidelines` keeps those out until they have been well for a while.
 //! 4. `decide/partitions/sideline.rs` changes the partitions, and the answer to each heartbeat
 //!    carries the [`Verdict`].
@@ -17,6 +18,7 @@
 mod diagnosis;
 mod fitness;
 mod messages;
+mod restarts;
 mod sidelines;
 
 pub use fitness::is_kept_out;
@@ -24,4 +26,5 @@ pub(crate) use fitness::{Fitness, fitness};
 pub use messages::{
     BrokerCondition, DiskSymptoms, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict,
 };
+pub use restarts::Comeback;
 pub(crate) use sidelines::Sidelines;

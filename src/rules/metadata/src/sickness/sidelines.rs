@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use milena_machine::exponential_backoff;
 use milena_probe::sometimes;
-use milena_types::{Instant, NodeId};
+use milena_types::{Instant, NodeId, PartitionIndex, TopicId};
 
 use super::diagnosis::{Report, Reports, diagnose};
-use super::messages::{Sickness, Sidelined, Symptoms};
+use super::messages::{Sickness, Sidelined, Symptoms, Verdict};
+use super::restarts::{Comeback, Restarts};
 use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS};
 
 /// How long a disk or broker must be well after its first sickness.
@@ -18,6 +19,9 @@ const PROBATION_MIN: Duration = Duration::from_secs(10);
 const PROBATION_MAX: Duration = Duration::from_secs(300);
 /// After so long without its symptom, a sickness is over. Heartbeats can be two seconds apart.
 const OVER_AFTER: Duration = Duration::from_secs(3);
+/// A leader that is replaced loses what it has acknowledged alone. So in such partitions it gets
+/// this much more time for its links to heal.
+const LONE_LEADER_PATIENCE: Duration = Duration::from_secs(10);
 /// How often the partitions are searched for sidelined replicas that can leave by now.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -25,6 +29,7 @@ const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Default, Debug)]
 pub(crate) struct Sidelines {
     reports: Reports,
+    pub(crate) restarts: Restarts,
     /// By broker and directory.
     cases: BTreeMap<(i32, Option<[u8; 16]>), Case>,
     /// The cases that were not over at the last report.
@@ -35,6 +40,8 @@ pub(crate) struct Sidelines {
 #[derive(Debug)]
 struct Case {
     sidelined: Sidelined,
+    /// When this sickness was first seen.
+    since: Instant,
     last_sick: Instant,
     returns_at: Instant,
     relapses: u32,
@@ -46,9 +53,18 @@ impl Sidelines {
         &mut self,
         image: &Image,
         broker: i32,
-        symptoms: Symptoms,
+        mut symptoms: Symptoms,
         now: Instant,
     ) -> Vec<Sidelined> {
+        // The last review may have waited for these claims.
+        let had_no_claims = |last: &Report| last.symptoms.claims.is_empty();
+        if !symptoms.claims.is_empty() && self.reports.get(&broker).is_some_and(had_no_claims) {
+            self.review_at = now;
+        }
+        symptoms
+            .claims
+            .sort_by_key(|claim| (claim.topic, claim.partition));
+
         let links_changed = match self.reports.get(&broker) {
             Some(last) if last.symptoms.unreachable == symptoms.unreachable => last.links_changed,
             _ => now,
@@ -72,7 +88,7 @@ impl Sidelines {
 
         self.cases
             .retain(|_, case| now < case.returns_at.after(PROBATION_MAX));
-        for sidelined in diagnose(&self.reports, now) {
+        for sidelined in diagnose(&self.reports, &self.current, now) {
             self.note_sick(sidelined, now);
         }
 
@@ -83,7 +99,17 @@ impl Sidelines {
         }
 
         let open = self.cases.values().filter(|case| now < case.returns_at);
-        let current: Vec<Sidelined> = open.map(|case| case.sidelined).collect();
+        let mut current: Vec<Sidelined> = open.map(|case| case.sidelined).collect();
+        for &broker in self.reports.keys() {
+            if self.restarts.comeback(NodeId(broker)) == Comeback::Looping {
+                current.push(Sidelined {
+                    broker,
+                    directory: None,
+                    sickness: Sickness::Restarting,
+                    may_be_slow: false,
+                });
+            }
+        }
         sometimes!(
             "a sidelined replica was readmitted",
             current.len() < self.current.len()
@@ -107,11 +133,17 @@ impl Sidelines {
             Some(over) => over.relapses.saturating_add(1),
         };
 
+        let since = match self.cases.get(&key) {
+            Some(same) if same.sidelined.sickness == sidelined.sickness => same.since,
+            _ => now,
+        };
+
         let returns_at = now.after(exponential_backoff(PROBATION_MIN, PROBATION_MAX, relapses));
         self.cases.insert(
             key,
             Case {
                 sidelined,
+                since,
                 last_sick: now,
                 returns_at,
                 relapses,
@@ -129,6 +161,17 @@ impl Sidelines {
     /// What is sidelined.
     pub(crate) fn current(&self) -> &[Sidelined] {
         &self.current
+    }
+
+    /// The same for the answer to a heartbeat.
+    pub(crate) fn verdict(&self) -> Verdict {
+        let cases = self.current.iter().copied();
+        let (restarting, sidelined) = cases.partition(|case| case.sickness == Sickness::Restarting);
+        Verdict {
+            sidelined,
+            restarting,
+            ..Verdict::default()
+        }
     }
 
     /// Whether any replicas of `broker` are sidelined.
@@ -152,12 +195,33 @@ impl Sidelines {
         strained
     }
 
-    /// Whether `leader` would delete records that it has acknowledged alone, if it were replaced
-    /// now. It sets them aside once it knows that it is sidelined, which its claims show.
-    pub(crate) fn is_unprepared(&self, leader: NodeId) -> bool {
-        self.reports.get(&leader.get()).is_some_and(|report| {
-            report.symptoms.acknowledges_alone && report.symptoms.claims.is_empty()
-        })
+    /// Whether a sidelined `leader` keeps a partition for now, because its successor could lack
+    /// records that it has acknowledged alone.
+    pub(crate) fn spares(&self, leader: NodeId, topic: TopicId, index: PartitionIndex) -> bool {
+        let claims = match self.reports.get(&leader.get()) {
+            Some(report) if report.symptoms.acknowledges_alone => &report.symptoms.claims,
+            _ => return false,
+        };
+
+        // It sets those records aside only if it knows that it is sidelined, which its claims show.
+        if claims.is_empty() {
+            return true;
+        }
+
+        let key = (topic.0, index.get());
+        let found = claims.binary_search_by_key(&key, |claim| (claim.topic, claim.partition));
+        let has_lone_records = found.is_ok_and(|position| !claims[position].is_replicated);
+
+        let may_pass = |case: &Case| match case.sidelined.sickness {
+            Sickness::Recovering => true,
+            Sickness::Unreachable => case.last_sick.since(case.since) < LONE_LEADER_PATIENCE,
+            _ => false,
+        };
+        let mut own = self
+            .cases
+            .values()
+            .filter(|case| case.sidelined.broker == leader.get());
+        has_lone_records && own.all(may_pass)
     }
 
     /// How many replicas the leaders of `topic` need in their ISRs. In a cluster without eligible

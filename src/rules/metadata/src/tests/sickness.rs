@@ -17,6 +17,8 @@ enum Health {
     Loaded(u64, &'static Health),
     /// Its disk, which has the metadata log, has just begun to hang.
     Stalled,
+    /// It has waited all the time: the milliseconds of its delay, and of its longest earlier wait.
+    Saturated(u64, u64),
     Unreadable,
     CannotReach(&'static [i32]),
     MissesMetadata,
@@ -27,6 +29,7 @@ enum Health {
 use Health::*;
 
 const SLOW: Health = Calls(900, 1_000);
+const BUSY: Health = Saturated(500, 700);
 
 fn symptoms(broker: i32, health: Health) -> Symptoms {
     let mut symptoms = Symptoms::default();
@@ -47,6 +50,13 @@ fn symptoms(broker: i32, health: Health) -> Symptoms {
             disk.is_hung = true;
             disk.delay_ms = 4_000;
             disk.waited_ms = 4_000;
+        }
+        Saturated(delay, longest) => {
+            disk.is_hung = delay >= 4_000;
+            disk.delay_ms = delay;
+            disk.waited_ms = 30_000;
+            disk.longest_wait_ms = Some(longest);
+            disk.load = 10 << 20;
         }
         Unreadable => {
             disk.is_unreadable = true;
@@ -105,6 +115,15 @@ impl World {
         }
     }
 
+    fn claim(&self, topic: &str, is_replicated: bool) -> LeaderClaim {
+        LeaderClaim {
+            topic: self.controller.image().topic(topic).unwrap().id.0,
+            partition: 0,
+            epoch: self.partition(topic, 0).leader_epoch.get(),
+            is_replicated,
+        }
+    }
+
     fn leader_and_isr(&self) -> (i32, Vec<i32>) {
         let partition = self.partition("t", 0);
         let isr = partition.isr.iter().map(|replica| replica.get());
@@ -130,7 +149,11 @@ fn a_sick_replica_leaves_only_if_enough_others_are_better() {
         ([Loaded(10, &Stalled), Loaded(6, &Well), Well], 2, &[2, 3]),
         ([Loaded(10, &Hung), Well, Well], 2, &[2, 3]),
         ([Loaded(10, &Unreadable), Well, Well], 2, &[2, 3]),
+        ([Saturated(6_000, 700), Well, Well], 2, &[2, 3]),
+        ([Saturated(6_000, 700), BUSY, BUSY], 2, &[2, 3]),
         // It is busy.
+        ([Saturated(6_000, 2_000), Well, Well], 1, &[1, 2, 3]),
+        ([Saturated(6_000, 2_000), BUSY, BUSY], 1, &[1, 2, 3]),
         ([Loaded(10, &SLOW), Loaded(8, &Well), Well], 1, &[1, 2, 3]),
         ([Loaded(10, &Stalled), Well, Well], 1, &[1, 2, 3]),
         (
@@ -170,6 +193,14 @@ fn a_sick_replica_leaves_only_if_enough_others_are_better() {
 }
 
 #[test]
+fn the_last_broken_link_of_a_sidelined_broker_does_not_sideline_its_other_end() {
+    let mut world = World::of_three();
+    world.live(3, [Well, CannotReach(&[1, 3]), Well]);
+    world.live(20, [Well, CannotReach(&[1]), Well]);
+    assert_eq!(world.leader_and_isr(), (1, vec![1, 3]));
+}
+
+#[test]
 fn a_replica_returns_after_a_probation_that_doubles_with_each_relapse() {
     let mut world = World::of_three();
     for probation in [10, 20, 40] {
@@ -205,8 +236,8 @@ fn a_slow_replica_joins_an_isr_that_needs_it_and_leaves_when_another_is_back() {
 fn a_replica_on_probation_takes_the_place_of_a_leader_that_has_stopped() {
     let mut world = World::of_three();
     world.live(1, [Well, Well, Full]);
-    world.live(4, [Full, Well, Well]);
-    assert_eq!(world.leader_and_isr(), (1, vec![1, 2]));
+    world.live(5, [Full, Well, Well]);
+    assert_eq!(world.leader_and_isr(), (2, vec![1, 2]));
 
     assert_eq!(world.set_isr("t", &[1, 2, 3]), 0);
     world.live(2, [Full, Well, Well]);
@@ -247,11 +278,7 @@ fn a_minimum_that_only_the_brokers_know_counts() {
 #[test]
 fn a_sick_leader_is_told_why_and_what_it_no_longer_leads() {
     let mut world = World::of_three();
-    let claim = LeaderClaim {
-        topic: world.controller.image().topic("t").unwrap().id.0,
-        partition: 0,
-        epoch: world.partition("t", 0).leader_epoch.get(),
-    };
+    let claim = world.claim("t", true);
     let claiming = |health| Symptoms {
         claims: vec![claim],
         ..symptoms(1, health)
@@ -287,25 +314,56 @@ fn a_paused_leader_is_left_to_its_session() {
 }
 
 #[test]
-fn a_leader_that_acknowledges_alone_outlasts_a_short_network_fault() {
+fn a_leader_outlasts_a_short_network_fault_only_where_it_acknowledges_alone() {
+    for (cut_seconds, leader) in [(7, 1), (11, 2)] {
+        let mut world = World::of_three();
+        world.create(vec![assigned("all", &[(0, &[1, 2, 3])])]);
+        world.live(4, [AcknowledgesAlone, CannotReach(&[1]), CannotReach(&[1])]);
+        assert_eq!(world.partition("all", 0).leader, Some(NodeId(1)));
+
+        // Its claims show that it has heard the verdict, and will set those records aside.
+        let mut prepared = symptoms(1, AcknowledgesAlone);
+        prepared.claims = vec![world.claim("t", false), world.claim("all", true)];
+        world.report(1, &prepared);
+        assert_eq!(world.partition("all", 0).leader, Some(NodeId(2)));
+
+        for second in 0..30 {
+            let link = if second < cut_seconds {
+                CannotReach(&[1])
+            } else {
+                Well
+            };
+            world.live(1, [Paused, link, link]);
+            world.report(1, &prepared);
+        }
+        assert_eq!(world.leader_and_isr().0, leader);
+    }
+}
+
+#[test]
+fn a_leader_that_is_cut_off_hands_over_so_that_a_third_replica_can_catch_up() {
     let mut world = World::of_three();
-    let cut_off = [AcknowledgesAlone, CannotReach(&[1]), CannotReach(&[1])];
-    world.live(12, cut_off);
-    assert_eq!(world.leader_and_isr(), (1, vec![1, 2, 3]));
+    world.live(1, [Well, Well, SLOW]);
+    world.live(4, [Well, CannotReach(&[1]), CannotReach(&[1])]);
+    assert_eq!(world.leader_and_isr(), (2, vec![1, 2]));
+    assert_eq!(world.set_isr("t", &[1, 2, 3]), 0);
+}
 
-    // Its claims show that it has heard the verdict, and will set those records aside.
-    world.live(2, cut_off);
-    assert_eq!(world.leader_and_isr(), (1, vec![1, 2, 3]));
+#[test]
+fn a_broker_in_a_crash_loop_is_sick_until_it_has_caught_up() {
+    let mut world = World::of_three();
+    for expected in [None, None, Some(Sickness::Restarting)] {
+        world.live(SESSION.as_secs() + 1, [Well, Well, Paused]);
+        world.start(3);
+        let verdict = world.report(3, &symptoms(3, Well));
+        assert_eq!(
+            verdict.restarting.first().map(|case| case.sickness),
+            expected
+        );
+    }
 
-    let mut prepared = symptoms(1, AcknowledgesAlone);
-    prepared.claims.push(LeaderClaim {
-        topic: world.controller.image().topic("t").unwrap().id.0,
-        partition: 0,
-        epoch: 0,
-    });
-    world.pass(2 * INTERVAL);
-    world.report(1, &prepared);
-    assert_eq!(world.leader_and_isr(), (2, vec![2, 3]));
+    assert_eq!(world.set_isr("t", &[1, 2, 3]), 0);
+    assert_eq!(world.report(3, &symptoms(3, Well)).restarting, []);
 }
 
 #[test]
@@ -331,6 +389,11 @@ fn a_slow_leader_of_two_replicas_hands_over_and_stays_in_sync() {
     world.live(3, [SLOW, Well, Well]);
     assert_eq!(world.partition("pair", 0).leader, Some(NodeId(3)));
     assert_eq!(world.partition("pair", 0).isr, [NodeId(1), NodeId(3)]);
+
+    assert_eq!(
+        world.elect_code(0, "pair", 0),
+        code(ErrorCode::PreferredLeaderNotAvailable)
+    );
 }
 
 #[test]

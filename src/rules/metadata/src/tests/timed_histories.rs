@@ -1,4 +1,4 @@
-//! Histories that Apache Kafka's own controller has been through (`tests/golden/timed`).
+//! Histories that Apache Kafka's own controller has been through (`tests/data/golden/timed`).
 
 use milena_samples::timed::{Facts, Player, Words, replay};
 

@@ -1,4 +1,4 @@
-//! Stories that Apache Kafka's own coordinator has told (`tests/golden/timed`).
+//! Stories that Apache Kafka's own coordinator has told (`tests/data/golden/timed`).
 
 use std::time::Duration;
 

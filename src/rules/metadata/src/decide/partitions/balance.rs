@@ -9,7 +9,7 @@ use super::elect_leaders::elect;
 use super::partition_change::Election;
 use crate::decide::Decision;
 use crate::image::Image;
-use crate::sickness::{Fitness, Sidelines, fitness};
+use crate::sickness::Sidelines;
 
 /// The maximum number of elections in one decision. The remaining ones follow immediately.
 pub(crate) const ELECTIONS_MAX: usize = 1_000;
@@ -24,13 +24,13 @@ pub(crate) fn balance_leaders(image: &Image, sidelines: &Sidelines) -> Decision 
                 continue;
             }
 
-            // A sick replica that its ISR needs would hand over again at once.
-            let is_sick = |id| fitness(sidelines.current(), partition, id) != Fitness::Healthy;
-            if preferred.is_some_and(is_sick) {
-                continue;
-            }
-
-            if let Ok(record) = elect(image, Election::Preferred, topic, *index) {
+            if let Ok(record) = elect(
+                image,
+                sidelines.current(),
+                Election::Preferred,
+                topic,
+                *index,
+            ) {
                 decision
                     .records
                     .push(MetadataRecord::PartitionChange(record));

@@ -18,6 +18,7 @@ use crate::api_error::ApiError;
 use crate::decide::Decision;
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{Image, Topic, online_directory};
+use crate::sickness::{Fitness, Sidelined, fitness};
 
 /// A request that needs more elections is rejected as a whole, as in Kafka.
 const RECORDS_MAX: usize = 10_000;
@@ -30,6 +31,7 @@ const UNCLEAN: i8 = 1;
 /// omits those that need no election.
 pub(crate) fn elect_leaders(
     image: &Image,
+    sick: &[Sidelined],
     request: &ElectLeadersRequest,
 ) -> (Decision, ElectLeadersResponse) {
     let election = match request.election_type {
@@ -50,7 +52,7 @@ pub(crate) fn elect_leaders(
             for topic in requested {
                 let mut partitions = Vec::new();
                 for index in &topic.partitions {
-                    let elected = elect_named(image, election, &topic.topic, *index);
+                    let elected = elect_named(image, sick, election, &topic.topic, *index);
                     partitions.push(answer(*index, elected, &mut decision));
                 }
                 results.push(result(&topic.topic, partitions));
@@ -60,7 +62,7 @@ pub(crate) fn elect_leaders(
             for topic in image.topics() {
                 let mut partitions = Vec::new();
                 for index in topic.partitions.keys() {
-                    let elected = elect(image, election, topic, *index);
+                    let elected = elect(image, sick, election, topic, *index);
                     let is_not_needed = elected
                         .as_ref()
                         .is_err_and(|error| error.code == ErrorCode::ElectionNotNeeded);
@@ -130,6 +132,7 @@ fn answer(
 
 fn elect_named(
     image: &Image,
+    sick: &[Sidelined],
     election: Election,
     name: &str,
     index: i32,
@@ -141,11 +144,12 @@ fn elect_named(
     if topic.partition(PartitionIndex(index)).is_none() {
         return Err(unknown(format!("No such partition as {name}-{index}")));
     }
-    elect(image, election, topic, PartitionIndex(index))
+    elect(image, sick, election, topic, PartitionIndex(index))
 }
 
 pub(super) fn elect(
     image: &Image,
+    sick: &[Sidelined],
     election: Election,
     topic: &Topic,
     index: PartitionIndex,
@@ -164,8 +168,16 @@ pub(super) fn elect(
         ));
     }
 
-    let is_able =
-        |replica: NodeId| image.is_active(replica) && online_directory(image, partition, replica);
+    // A sick replica that its ISR needs would hand over again at once.
+    let is_sick_follower = |replica| {
+        partition.leader.is_some_and(|leader| leader != replica)
+            && fitness(sick, partition, replica) != Fitness::Healthy
+    };
+    let is_able = |replica: NodeId| {
+        image.is_active(replica)
+            && online_directory(image, partition, replica)
+            && !is_sick_follower(replica)
+    };
 
     // A broker with a new, empty disk reports no directory while the partition has no leader. An
     // operator may still elect it.

@@ -27,11 +27,7 @@ pub(crate) fn judge_symptoms(
         sidelines.forget(broker);
 
         // Its leaders must still know whom not to wait for.
-        let sidelined = sidelines.current().to_vec();
-        return (!sidelined.is_empty()).then(|| Verdict {
-            sidelined,
-            ..Verdict::default()
-        });
+        return (!sidelines.current().is_empty()).then(|| sidelines.verdict());
     };
 
     let mut deposed = symptoms.claims.clone();
@@ -66,9 +62,9 @@ pub(crate) fn judge_symptoms(
     }
 
     Some(Verdict {
-        sidelined: sidelines.current().to_vec(),
         deposed,
         metadata_offset: image.next_offset().get() - 1,
+        ..sidelines.verdict()
     })
 }
 
@@ -96,16 +92,21 @@ fn without_sidelined(
     let can_serve = |replica| is_alive(replica) && online_directory(image, partition, replica);
     let serving = isr.iter().filter(|replica| can_serve(**replica)).count();
     let is_leader_sick = !isr.contains(&leader);
-    if is_leader_sick && sidelines.is_unprepared(leader) {
+    if is_leader_sick && sidelines.spares(leader, topic.id, index) {
         return None;
     }
 
-    // A weak leader that the ISR needs stays in it, and only hands over.
-    let is_needed = serving
-        < worst
-            .others_needed()
-            .max(sidelines.replicas_needed(image, name));
-    let can_hand_over = is_leader_sick && worst == Fitness::Weak && serving > 0;
+    let needed = worst
+        .others_needed()
+        .max(sidelines.replicas_needed(image, name));
+    let is_needed = serving < needed;
+
+    // A leader that the ISR needs stays in it, and only hands over. For a stopped one, that helps if
+    // a replica outside the ISR can take its place: that replica needs a leader to catch up with.
+    let can_lead = |replica: NodeId| can_serve(replica) && fitness_of(&replica) > worst;
+    let better = partition.replicas.iter().filter(|id| can_lead(**id));
+    let would_help = worst == Fitness::Weak || better.count() >= needed;
+    let can_hand_over = is_leader_sick && serving > 0 && would_help;
     if is_needed && !can_hand_over {
         sometimes!("a sick replica stayed in an ISR that needs it");
         return None;
@@ -114,7 +115,6 @@ fn without_sidelined(
     sometimes!("a sick follower left its ISR", !is_leader_sick);
     sometimes!("a sick leader handed over", is_leader_sick);
 
-    let can_lead = |replica: NodeId| can_serve(replica) && fitness_of(&replica) > worst;
     let change = Change {
         topic: topic.id,
         index,

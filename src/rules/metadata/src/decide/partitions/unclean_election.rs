@@ -23,7 +23,7 @@ pub(crate) fn elect_uncleanly(image: &Image, settings: &Settings) -> Decision {
                 continue;
             }
 
-            if let Ok(record) = elect(image, Election::Unclean, topic, *index) {
+            if let Ok(record) = elect(image, &[], Election::Unclean, topic, *index) {
                 decision
                     .records
                     .push(MetadataRecord::PartitionChange(record));
