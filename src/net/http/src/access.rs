@@ -7,6 +7,10 @@ use hyper::HeaderMap;
 use hyper::http::uri::Authority;
 use milena_config::{HttpUser, Secret};
 
+/// The extension that names who has logged in with a request. Limits are divided by it.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct User(pub String);
+
 /// What a request shows in its `Authorization` header. `Debug` hides the secrets.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Credentials {
@@ -62,8 +66,9 @@ impl Credentials {
     }
 }
 
-pub(crate) fn is_authenticated(headers: &HeaderMap, users: &[HttpUser]) -> bool {
-    users.is_empty() || Credentials::of(headers).is_some_and(|given| given.among(users).is_some())
+pub(crate) fn authenticate(headers: &HeaderMap, users: &[HttpUser]) -> Option<User> {
+    let user = Credentials::of(headers)?.among(users)?;
+    Some(User(user.name.clone()))
 }
 
 fn same_in_constant_time(left: &[u8], right: &[u8]) -> bool {

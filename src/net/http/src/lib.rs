@@ -26,7 +26,7 @@ mod uploads;
 mod url;
 mod usage;
 
-pub use access::Credentials;
+pub use access::{Credentials, User};
 pub use chunks::streamed;
 pub use client::{HttpClient, HttpError, HttpSession};
 pub use deferred::deferred;

@@ -3,10 +3,10 @@
 use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
-use milena_runtime::sync::OwnedSemaphorePermit;
+use milena_machine::SharedLimit;
 use milena_runtime::{Runtime, Shared};
 
-use crate::{Refusal, Request, StatusCode, uploads};
+use crate::{Refusal, Request, StatusCode, User, uploads};
 
 /// The part of a body that had not arrived when its service was called; see
 /// [`crate::Service::reads_lines`].
@@ -15,21 +15,40 @@ pub struct MoreLines {
     /// The start of a line.
     unfinished: BytesMut,
     line_max: usize,
-    _permit: OwnedSemaphorePermit,
+    user: Option<User>,
+    open_bodies: OpenBodies,
 }
+
+/// The number of such bodies that each user is sending. Clients without a login are one user.
+pub(crate) type OpenBodies = Shared<SharedLimit<Option<User>>>;
 
 /// The extension in which a request carries the rest of its body to the service.
 #[derive(Clone)]
 struct Attached(Shared<Option<MoreLines>>);
 
 impl MoreLines {
-    pub(crate) fn new(body: Incoming, line_max: usize, permit: OwnedSemaphorePermit) -> MoreLines {
-        MoreLines {
+    /// `None` if `user` has no room for another open body.
+    pub(crate) fn new(
+        body: Incoming,
+        line_max: usize,
+        user: Option<User>,
+        open_bodies: &OpenBodies,
+    ) -> Option<MoreLines> {
+        let has_room = open_bodies.with_now(|open| {
+            if open.room(&user) == 0 {
+                return false;
+            }
+            open.take(&user, 1);
+            true
+        });
+
+        has_room.then(|| MoreLines {
             body,
             unfinished: BytesMut::new(),
             line_max,
-            _permit: permit,
-        }
+            user,
+            open_bodies: open_bodies.clone(),
+        })
     }
 
     pub(crate) fn attach(self, runtime: &Runtime, request: &mut Request) {
@@ -62,5 +81,12 @@ impl MoreLines {
         }
 
         Ok(self.unfinished.split().freeze())
+    }
+}
+
+impl Drop for MoreLines {
+    fn drop(&mut self) {
+        self.open_bodies
+            .with_now(|open| open.release(&self.user, 1));
     }
 }

@@ -9,18 +9,20 @@ use bytes::Bytes;
 use hyper::body::Incoming;
 use hyper::header::{HeaderValue, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS};
 use milena_config::{Endpoint, HttpConfig};
+use milena_machine::SharedLimit;
 use milena_runtime::io::AsyncReadExt;
 use milena_runtime::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use milena_runtime::{BoxFuture, Connection, Lane, Listener, Runtime, Shared, Task, io, select};
 use milena_tls::TlsAcceptor;
 
 use crate::chunks::{Activity, Outgoing, Watched};
+use crate::lines::OpenBodies;
 use crate::own_hosts::OwnHosts;
 use crate::scrape::is_scrape;
 use crate::stream::Stream;
 use crate::uploads::{self, Uploads};
 use crate::usage::Usage;
-use crate::{Head, MoreLines, Request, Response, StatusCode, access, http2};
+use crate::{Head, MoreLines, Request, Response, StatusCode, User, access, http2};
 
 /// The limit on a request's line and headers together.
 const HEAD_BYTES_MAX: usize = 64 * 1024;
@@ -129,7 +131,7 @@ impl Server {
             own_hosts,
             uploads: Uploads::new(runtime, config),
             usage: Arc::new(Usage::new(runtime, config)),
-            open_bodies: Arc::new(Semaphore::new(config.max_requests)),
+            open_bodies: runtime.shared(SharedLimit::new(config.max_requests)),
         });
         Ok(Server {
             address,
@@ -161,7 +163,7 @@ struct Port {
     usage: Arc<Usage>,
     /// For bodies that are read line by line. They can last, so they do not count among the
     /// requests.
-    open_bodies: Arc<Semaphore>,
+    open_bodies: OpenBodies,
 }
 
 /// The status and the reason for a request that is refused.
@@ -400,7 +402,9 @@ impl Port {
             return verdict;
         }
 
-        if !access::is_authenticated(&head.headers, &config.users) {
+        if let Some(user) = access::authenticate(&head.headers, &config.users) {
+            head.extensions.insert(user);
+        } else if !config.users.is_empty() {
             let message = "Unauthorized: the user name or password is missing or wrong";
             return Err((StatusCode::UNAUTHORIZED, message.to_owned()));
         }
@@ -418,11 +422,12 @@ impl Port {
             return Ok((Request::from_parts(head, upload.bytes), upload.permit));
         }
 
-        let Ok(permit) = self.open_bodies.clone().try_acquire_owned() else {
+        let user = head.extensions.get::<User>().cloned();
+        let line_max = self.config.max_request_bytes;
+        let Some(mut more) = MoreLines::new(body, line_max, user, &self.open_bodies) else {
             let message = "Too many requests are sending lines (milena.http.max.requests)";
             return Err((StatusCode::SERVICE_UNAVAILABLE, message.to_owned()));
         };
-        let mut more = MoreLines::new(body, self.config.max_request_bytes, permit);
         let Ok(first_lines) = self.runtime.timeout(self.config.timeout, more.read()).await else {
             return Err(uploads::too_late(self.config.timeout));
         };

@@ -35,6 +35,10 @@ impl Service for Echo {
         Box::pin(async { response(StatusCode::OK, "text/plain", text) })
     }
 
+    fn reads_lines(&self, path: &str) -> bool {
+        path == "/lines"
+    }
+
     fn refusal(&self, status: StatusCode, message: &str) -> Response {
         response(status, "text/plain", message.to_owned())
     }

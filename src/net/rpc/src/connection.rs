@@ -476,7 +476,7 @@ impl Running<'_> {
             match self.outbox.poll_send(cx, &mut *self.write) {
                 Poll::Ready(Ok(sent)) => {
                     always!(sent > 0 || self.outbox.is_sent(), "a send makes progress");
-                    self.metrics.bytes_out.inc_by(sent as u64);
+                    self.metrics.traffic.here().bytes_out.inc_by(sent as u64);
                     self.note(Progress::Sent(sent));
                     self.last_active = self.runtime.clock.now();
                     progress = true;
@@ -525,7 +525,7 @@ impl Running<'_> {
                 let now = self.runtime.clock.now();
                 self.cutter.was_read(offered, read);
                 self.cutter.was_read_at(now);
-                self.metrics.bytes_in.inc_by(read as u64);
+                self.metrics.traffic.here().bytes_in.inc_by(read as u64);
                 self.note(Progress::Read(read));
                 self.last_active = now;
                 self.uploaded += read;

@@ -57,13 +57,16 @@ pub struct ConnectionDescriptors {
 /// The descriptor of one connection, which is released when this is dropped.
 pub(crate) struct Descriptor {
     all: ConnectionDescriptors,
-    /// Set if it is a spare one.
+    /// Set if the connection got one of the spare descriptors that are reserved for brokers.
     pub(crate) trial: Option<Trial>,
 }
 
-/// The state of a connection with a spare descriptor. Clones share it.
+/// Tracks whether a connection may keep a spare descriptor. For example, a follower that connects
+/// while clients hold all other descriptors gets a spare one. It keeps that descriptor only if its
+/// first request shows within `TRIAL_TIME` that it is a broker. Clones refer to the same trial.
 #[derive(Clone)]
 pub(crate) struct Trial {
+    /// Set when the connection has shown a broker's client id and a broker's rights.
     passed: Latch,
     /// Set when the connection has ended, or must end.
     over: Latch,

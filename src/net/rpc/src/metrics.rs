@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_metrics::{Counter, Gauge, Latency, Metric, Report};
-use milena_runtime::{Runtime, Shared};
+use milena_runtime::{PerCore, Runtime, Shared};
 use milena_types::{ErrorCode, Timestamp};
 use milena_wire::ApiKey;
 
@@ -58,13 +58,18 @@ pub struct ListenerMetrics {
     pub(crate) accepted: Counter,
     pub(crate) rejected: Counter,
     pub(crate) failed_logins: Counter,
+    pub(crate) traffic: PerCore<TrafficMetrics>,
+    /// By API and error code. Only a response with an error takes the lock.
+    errors: Shared<BTreeMap<(ApiKey, i16), u64>>,
+    refused_versions: Shared<RefusedVersions>,
+}
+
+/// The counts that every request changes.
+pub(crate) struct TrafficMetrics {
     pub(crate) bytes_in: Counter,
     pub(crate) bytes_out: Counter,
     /// By the code of the API.
     apis: Vec<ApiMetrics>,
-    /// By API and error code. Only a response with an error takes the lock.
-    errors: Shared<BTreeMap<(ApiKey, i16), u64>>,
-    refused_versions: Shared<RefusedVersions>,
 }
 
 #[derive(Default)]
@@ -85,9 +90,11 @@ impl ListenerMetrics {
             accepted: Counter::default(),
             rejected: Counter::default(),
             failed_logins: Counter::default(),
-            bytes_in: Counter::default(),
-            bytes_out: Counter::default(),
-            apis: codes.map(|_| ApiMetrics::default()).collect(),
+            traffic: PerCore::new(runtime, || TrafficMetrics {
+                bytes_in: Counter::default(),
+                bytes_out: Counter::default(),
+                apis: codes.clone().map(|_| ApiMetrics::default()).collect(),
+            }),
             errors: runtime.shared(BTreeMap::new()),
             refused_versions: runtime.shared(RefusedVersions::default()),
         })
@@ -101,18 +108,28 @@ impl ListenerMetrics {
         report.add(&CONNECTIONS, &[listener], connections);
         report.add_limit_of("max.connections", &[listener], connections, maximum);
 
+        let bytes_in = Counter::default();
+        let bytes_out = Counter::default();
+        for core in self.traffic.iter() {
+            bytes_in.inc_by(core.bytes_in.get());
+            bytes_out.inc_by(core.bytes_out.get());
+        }
         for (metric, counter) in [
             (ACCEPTED, &self.accepted),
             (REJECTED, &self.rejected),
             (FAILED_LOGINS, &self.failed_logins),
-            (BYTES_IN, &self.bytes_in),
-            (BYTES_OUT, &self.bytes_out),
+            (BYTES_IN, &bytes_in),
+            (BYTES_OUT, &bytes_out),
         ] {
             report.add(&metric, &[listener], counter.get());
         }
 
         for key in ApiKey::ALL {
-            let api = self.api(key);
+            let api = ApiMetrics::default();
+            for core in self.traffic.iter() {
+                api.requests.inc_by(core.api(key).requests.get());
+                api.latency.add_all(&core.api(key).latency);
+            }
             if api.requests.get() > 0 {
                 let labels = [listener, ("request", key.name())];
                 report.add(&REQUESTS, &labels, api.requests.get());
@@ -148,11 +165,11 @@ impl ListenerMetrics {
     }
 
     pub(crate) fn count_request(&self, key: ApiKey) {
-        self.api(key).requests.inc();
+        self.traffic.here().api(key).requests.inc();
     }
 
     pub(crate) fn count_reply(&self, key: ApiKey, reply: &Reply, latency: Duration) {
-        self.api(key).latency.observe(latency);
+        self.traffic.here().api(key).latency.observe(latency);
 
         let Reply::Send(response) = reply else {
             return;
@@ -165,7 +182,9 @@ impl ListenerMetrics {
             });
         }
     }
+}
 
+impl TrafficMetrics {
     fn api(&self, key: ApiKey) -> &ApiMetrics {
         &self.apis[usize::from(key.code().unsigned_abs())]
     }

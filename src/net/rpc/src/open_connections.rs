@@ -2,6 +2,8 @@
 //! authenticated, or else the one that has been idle for the longest time.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use milena_runtime::{BoxFuture, Runtime, Shared};
@@ -16,6 +18,8 @@ const PARTIAL_GRACE: Duration = Duration::from_secs(10);
 /// For this time, a connection may authenticate without being replaced by a client's. That of a
 /// protected listener always gets it. Otherwise clients could keep brokers apart.
 pub(crate) const LOGIN_GRACE: Duration = Duration::from_secs(1);
+
+const NEVER: Instant = Instant(u64::MAX);
 
 /// The open connections of several listeners.
 #[derive(Clone)]
@@ -61,8 +65,9 @@ impl Scope {
 /// The state of one connection.
 #[derive(Clone)]
 pub(crate) struct OpenConnection {
-    /// When the connection became idle; `None` while its client waits for this node.
-    idle: Shared<Option<Idle>>,
+    /// When it will have been idle for long enough to be replaced: [`NEVER`] while its client waits
+    /// for this node.
+    replaceable_at: Arc<AtomicU64>,
     must_end: Latch,
     /// Set if only a broker may keep it.
     pub(crate) trial: Option<Trial>,
@@ -135,7 +140,7 @@ impl OpenConnections {
 
     pub(crate) async fn add(&self, id: ConnectionId, trial: Option<Trial>) -> OpenConnection {
         let connection = OpenConnection {
-            idle: self.runtime.shared(None),
+            replaceable_at: Arc::new(AtomicU64::new(NEVER.0)),
             must_end: Latch::new(),
             trial,
         };
@@ -156,7 +161,7 @@ impl OpenConnections {
             let (_, id) = open
                 .iter()
                 .filter(|(id, _)| scope.has(id))
-                .filter_map(|(id, connection)| Some((connection.replaceable_at()?, *id)))
+                .map(|(id, connection)| (connection.replaceable_at(), *id))
                 .filter(|(time, _)| *time <= now)
                 .min()?;
             open.remove(&id)
@@ -182,7 +187,12 @@ impl OpenConnections {
 
 impl OpenConnection {
     pub(crate) fn note_idle(&self, idle: Option<Idle>) {
-        self.idle.with_now(|known| *known = idle);
+        let at = match idle {
+            Some(idle) if idle.is_partial => idle.since.after(PARTIAL_GRACE),
+            Some(idle) => idle.since,
+            None => NEVER,
+        };
+        self.replaceable_at.store(at.0, Ordering::Relaxed);
     }
 
     /// Ends the connection unless it passes its trial.
@@ -197,15 +207,7 @@ impl OpenConnection {
         self.must_end.wait()
     }
 
-    /// When the connection will have been idle for long enough to be replaced. `None` if it is not
-    /// idle.
-    fn replaceable_at(&self) -> Option<Instant> {
-        let idle = self.idle.with_now(|idle| *idle)?;
-        let grace = if idle.is_partial {
-            PARTIAL_GRACE
-        } else {
-            Duration::ZERO
-        };
-        Some(idle.since.after(grace))
+    fn replaceable_at(&self) -> Instant {
+        Instant(self.replaceable_at.load(Ordering::Relaxed))
     }
 }

@@ -7,7 +7,7 @@ use milena_batch::{
     Batch, BatchError, BatchHeader, Compression, ProduceRules, Validator, validate_produce,
 };
 use milena_probe::{always, sometimes};
-use milena_runtime::{OffLane, Runtime, Shared};
+use milena_runtime::{OffLane, PerCore, Runtime, Shared};
 
 use crate::work_budget::WorkBudget;
 
@@ -30,6 +30,8 @@ type BoxedValidator = Box<Validator>;
 
 /// The idle validators, with the contexts of their codecs.
 pub(crate) struct Validators {
+    on_lane: PerCore<Shared<Option<BoxedValidator>>>,
+    /// Those for blocking jobs.
     idle: Shared<Vec<BoxedValidator>>,
     off_lane: OffLane,
 }
@@ -49,6 +51,7 @@ impl Validators {
     /// No validators yet: they are created when they are needed.
     pub(crate) fn new(runtime: &Runtime, off_lane: &OffLane) -> Validators {
         Validators {
+            on_lane: PerCore::new(runtime, || runtime.shared(None)),
             idle: runtime.shared(Vec::new()),
             off_lane: off_lane.clone(),
         }
@@ -65,11 +68,13 @@ impl Validators {
         match place_of(&records, &rules, budget) {
             Place::Lane => return validate_produce(records, &rules),
             Place::LaneUpTo(max) => {
-                let mut validator = self.take().await;
-                let verdict = validate_on_lane(&mut validator, &records, &rules, max);
-                budget.inflated(validator.inflated());
-                self.keep(validator).await;
-                if let Some(verdict) = verdict {
+                let validate = |validator: &mut Option<BoxedValidator>| {
+                    let validator = validator.get_or_insert_default();
+                    let verdict = validate_on_lane(validator, &records, &rules, max);
+                    budget.inflated(validator.inflated());
+                    verdict
+                };
+                if let Some(verdict) = self.on_lane.here().with(validate).await {
                     return verdict;
                 }
             }

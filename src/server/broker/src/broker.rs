@@ -10,7 +10,7 @@ use milena_metrics::Report;
 use milena_probe::sometimes;
 use milena_rpc::{ConnectionInfo, Request};
 use milena_runtime::sync::{Mutex, Notify};
-use milena_runtime::{ObjectStore, OffLane, Runtime, Shared};
+use milena_runtime::{ObjectStore, OffLane, Padded, PerCore, Runtime, Shared};
 use milena_security::acl::{Access, Authorizer, Caller};
 use milena_wire::ApiKey;
 
@@ -77,6 +77,8 @@ pub struct Broker {
     pub(crate) runtime: Runtime,
     pub(crate) config: Arc<BrokerConfig>,
     pub(crate) metadata: MetadataView,
+    /// The same, for waiting produces to hold. Each core has a reference count of its own.
+    pub(crate) metadata_of_core: PerCore<Arc<Padded<MetadataView>>>,
     /// `None`: every client may do everything.
     authorizer: Option<Authorizer>,
     pub(crate) quotas: Quotas,
@@ -310,6 +312,7 @@ impl Broker {
         Broker {
             runtime: runtime.clone(),
             authorizer: Authorizer::from_config(&config.server.security),
+            metadata_of_core: PerCore::new(runtime, || Arc::new(Padded(metadata.clone()))),
             quotas: Quotas::new(runtime, &metadata, &config.server),
             purgatory: services.purgatory.clone(),
             fetch_sessions: FetchSessions::new(runtime, config.server.fetch_session_slots),

@@ -10,7 +10,7 @@ use milena_config::{RunningConfig, Settings, TopicConfig};
 use milena_metadata::{Image, Partition as RegisteredPartition, Sidelined};
 use milena_probe::{always, audit, sometimes};
 use milena_runtime::sync::Semaphore;
-use milena_runtime::{Runtime, Shared, Signal};
+use milena_runtime::{Padded, PerCore, Runtime, Shared, Signal};
 use milena_types::{Offset, TopicIdPartition};
 
 use crate::log_queue::LogQueue;
@@ -24,6 +24,8 @@ pub(crate) const OPENING_WAIT: Duration = Duration::from_millis(500);
 #[derive(Clone)]
 pub(crate) struct MetadataView {
     snapshot: Shared<Arc<Snapshot>>,
+    /// Copies of it, made on demand. They change only while `snapshot` is locked.
+    copies: PerCore<Shared<Padded<Option<Arc<Snapshot>>>>>,
     published: Arc<Signal>,
     /// The partitions that tasks wait for. The next change of one closes its semaphore.
     watched: Shared<BTreeMap<TopicIdPartition, Arc<Semaphore>>>,
@@ -46,7 +48,11 @@ pub(crate) enum TaskInput {
         settings: Arc<TopicConfig>,
     },
     /// A partition that was removed from the snapshot.
-    Delete(Hosted),
+    Delete {
+        hosted: Hosted,
+        /// Whether the partition goes on elsewhere. Otherwise its topic was deleted.
+        has_moved: bool,
+    },
 }
 
 impl MetadataView {
@@ -67,6 +73,7 @@ impl MetadataView {
 
         MetadataView {
             snapshot: runtime.shared(Arc::new(empty)),
+            copies: PerCore::new(runtime, || runtime.shared(Padded(None))),
             published: Arc::new(Signal::new()),
             watched: runtime.shared(BTreeMap::new()),
             sidelined: runtime.shared(Vec::new()),
@@ -86,6 +93,16 @@ impl MetadataView {
     /// As [`MetadataView::snapshot`], for callers that cannot await.
     pub(crate) fn snapshot_now(&self) -> Arc<Snapshot> {
         self.snapshot.with_now(|snapshot| snapshot.clone())
+    }
+
+    /// As [`MetadataView::snapshot`], for produces and fetches. Neither the lock nor the reference
+    /// count is shared with other cores.
+    pub(crate) async fn snapshot_of_core(&self) -> Arc<Snapshot> {
+        let copy = self.copies.here();
+        match copy.with(|copy| copy.0.clone()).await {
+            Some(snapshot) => snapshot,
+            None => self.snapshot.with(|newest| keep_copy(newest, copy)).await,
+        }
     }
 
     /// Whether the newest snapshot has any client quota. Every request asks, so this takes no lock.
@@ -125,6 +142,7 @@ impl MetadataView {
                     next.image.next_offset() >= snapshot.image.next_offset(),
                     "C8: the metadata that handlers see never goes back"
                 );
+                self.drop_copies();
                 self.has_quotas
                     .store(!next.image.client_quotas().is_empty(), Ordering::Relaxed);
                 self.is_opening
@@ -134,6 +152,12 @@ impl MetadataView {
             .await;
         self.published.raise();
         self.wake_watchers(&previous, &next);
+    }
+
+    fn drop_copies(&self) {
+        for copy in self.copies.iter() {
+            copy.with_now(|copy| copy.0.take());
+        }
     }
 
     fn wake_watchers(&self, previous: &Snapshot, next: &Snapshot) {
@@ -190,6 +214,10 @@ impl MetadataView {
         self.snapshot
             .with_now(|snapshot| snapshot.image.next_offset().plus(-1))
     }
+}
+
+fn keep_copy(newest: &Snapshot, copy: &Shared<Padded<Option<Arc<Snapshot>>>>) -> Arc<Snapshot> {
+    copy.with_now(|copy| copy.0.insert(Arc::new(newest.clone())).clone())
 }
 
 /// The logs that are opened, created and deleted while the broker serves.

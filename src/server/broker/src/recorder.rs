@@ -8,6 +8,8 @@ use milena_metrics::Report;
 use milena_runtime::{Clock, Runtime, Shared};
 use milena_types::{NodeId, TopicPartition};
 
+use crate::partition::verifications::TransactionalBatch;
+
 /// The history of this broker. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Recorder {
@@ -56,6 +58,22 @@ impl Recorder {
         let time = self.clock.wall();
         self.history
             .with_now(|history| history.record_about(time, Some(log), event));
+    }
+
+    /// Records that a log has refused a `batch` with an old epoch of the transactional id `id`.
+    pub(crate) fn record_fenced_producer(&self, id: &str, batch: &TransactionalBatch) {
+        // Equal texts count as one event, and each epoch was fenced for its own reason.
+        let text = format!(
+            "a batch of {id:?} is refused because its epoch is not the current one \
+             (producer id {}, epoch {})",
+            batch.producer_id, batch.epoch
+        );
+        self.record(NewEvent {
+            subject: Subject::Transaction(id.to_owned()),
+            kind: EventKind::ProducerFenced,
+            broker: None,
+            text,
+        });
     }
 
     /// Records the event that the note of a core reports, if it reports one.

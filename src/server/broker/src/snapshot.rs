@@ -181,24 +181,30 @@ impl Snapshot {
     /// `NOT_LEADER_OR_FOLLOWER` if this node has no replica or its log is not open yet, or with
     /// `KAFKA_STORAGE_ERROR` if its log could not be opened.
     pub fn partition_of(&self, topic: &Topic, index: i32) -> Result<Found, ErrorCode> {
-        let partition = PartitionIndex(index);
-        if topic.partition(partition).is_none() {
-            return Err(ErrorCode::UnknownTopicOrPartition);
-        }
+        Ok((
+            self.online(topic, index)?.clone(),
+            self.settings_of(topic).clone(),
+        ))
+    }
 
-        let settings = self
-            .settings
-            .get(&topic.id)
-            .expect("every topic of the image has settings");
-
+    /// As [`Snapshot::partition_of`], without the settings and without a change of reference counts.
+    pub(crate) fn online(&self, topic: &Topic, index: i32) -> Result<&Arc<Partition>, ErrorCode> {
         let id = TopicIdPartition {
             topic_id: topic.id,
-            partition,
+            partition: PartitionIndex(index),
         };
         match self.hosted.get(&id) {
-            Some(Hosted::Online(partition)) => Ok((partition.clone(), settings.clone())),
+            Some(Hosted::Online(partition)) => Ok(partition),
+            _ if topic.partition(id.partition).is_none() => Err(ErrorCode::UnknownTopicOrPartition),
             Some(Hosted::Offline { .. }) => Err(ErrorCode::KafkaStorageError),
             None => Err(ErrorCode::NotLeaderOrFollower),
         }
+    }
+
+    /// The settings in effect for `topic`.
+    pub(crate) fn settings_of(&self, topic: &Topic) -> &Arc<TopicConfig> {
+        self.settings
+            .get(&topic.id)
+            .expect("every topic of the image has settings")
     }
 }

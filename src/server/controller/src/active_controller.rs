@@ -109,9 +109,10 @@ impl ActiveController {
 
         if let (Request::Heartbeat(heartbeat), Reply::Heartbeat(answer)) = (&request, &mut reply) {
             let image = self.metadata.image();
+            let comeback = self.metadata.comeback(NodeId(heartbeat.broker_id));
             if self
                 .attendance
-                .hear(image, heartbeat, answer, now.monotonic)
+                .hear(image, comeback, heartbeat, answer, now.monotonic)
             {
                 self.round_due.notify_one();
             }

@@ -17,9 +17,8 @@ use crate::log::{Log, LogError};
 use crate::rules::{Entry, Job, Outcome, Record, Reply, Request, Rules, Token};
 use crate::{Answer, Coordinator, Settings};
 
-/// The most requests that wait for an event, such as other members of a group. Those whose clients
-/// have left do not count.
-const WAITING_MAX: usize = 100_000;
+/// After so many requests, the waiting ones whose clients have left are forgotten.
+const SWEEP_INTERVAL: Token = 100_000;
 
 /// The most replies that wait for a commit. Further requests must wait.
 const REPLIES_WAITING_MAX: usize = 10_000;
@@ -52,7 +51,8 @@ pub(crate) struct Active<R: Rules> {
     /// The offset of the first of them.
     unappended: Offset,
     next_token: Token,
-    /// The requests that the core has not answered yet.
+    /// The requests that the core has not answered yet. The limit on each connection's requests in
+    /// flight bounds them. A shared limit would let one user's waiting joins lock all others out.
     waiting: BTreeMap<Token, Sender<R>>,
     replies: VecDeque<PendingReply<R>>,
     /// The jobs that wait for a commit, each with the offset below which everything must be
@@ -124,17 +124,12 @@ impl<R: Rules> Active<R> {
         self.next_token += 1;
         let is_atomic = answer.is_some();
 
+        if token.is_multiple_of(SWEEP_INTERVAL) {
+            self.waiting.retain(|_, answer| !answer.is_closed());
+        }
+
         match answer {
             Some(answer) => {
-                if self.waiting.len() >= WAITING_MAX {
-                    self.waiting.retain(|_, answer| !answer.is_closed());
-                }
-
-                if self.waiting.len() >= WAITING_MAX {
-                    // the caller may have stopped waiting
-                    let _ = answer.send(Err(ErrorCode::CoordinatorNotAvailable));
-                    return Ok(());
-                }
                 self.waiting.insert(token, answer);
             }
             // Its position is set below, once its records are applied. After an error before that,

@@ -358,3 +358,17 @@ fn a_request_with_too_many_bytes_is_refused_alone_if_it_only_writes() {
         Ok(Said::Value(None))
     );
 }
+
+#[test]
+fn requests_that_wait_for_an_event_take_no_room_from_others() {
+    let (world, board) = World::serving();
+    let mut waiting = Vec::new();
+    for _ in 0..101 {
+        waiting.extend((0..1_000).map(|_| world.send(&board, Board::wait_for("a"))));
+        assert_eq!(
+            done(world.call(&board, Board::get("b"))),
+            Ok(Said::Value(None))
+        );
+    }
+    assert!(waiting.iter_mut().all(waits));
+}

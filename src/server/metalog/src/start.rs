@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use milena_log::{Committer, Log, LogError, LogView, RecoveryPoints, Retention};
 use milena_probe::sometimes;
-use milena_quorum::{EpochStarts, LogEnd, Quorum, Setup, Voter, VoterSet, Voters, VotersOrigin};
+use milena_quorum::{
+    EpochStarts, LogEnd, Quorum, Setup, SnapshotId, Voter, VoterSet, Voters, VotersOrigin,
+};
 use milena_runtime::{Disk, Lane, Runtime, io, sync};
 use milena_types::{LeaderEpoch, Offset};
 
@@ -129,6 +131,17 @@ impl CheckedLog {
         }
         let quorum = Quorum::new(setup);
 
+        // Recovery refuses a log that ends below its recovery point. That protects what a quorum
+        // has counted on. A node without a controller's endpoints cannot vote, and fetches the rest.
+        let is_only_broker = peers
+            .as_ref()
+            .is_some_and(|peers| peers.endpoints.is_empty());
+        if files.has_only_snapshots && is_only_broker {
+            let what = "resetting the recovery point";
+            let lowered = points.lower(names::DIR, Offset::ZERO).await;
+            lowered.map_err(|error| MetaLogError::io(disk.path(), what, &error))?;
+        }
+
         let mut log = open(rt, disk, points, &config).await?;
         let failed = |what: &str, error: LogError| MetaLogError::log(disk.path(), what, &error);
         if let Some(end) = files.restart_at {
@@ -181,7 +194,7 @@ impl CheckedLog {
             incoming,
             published: published.clone(),
             disk: disk.clone(),
-            trash: points.deletion_queue().clone(),
+            points: points.clone(),
             snapshots,
             uncommitted: Uncommitted::default(),
             next_search: None,
@@ -218,6 +231,8 @@ pub(crate) struct DiskState {
 struct Files {
     /// The valid snapshots, oldest first.
     snapshots: Vec<StoredSnapshot>,
+    /// Whether there is a snapshot, and no segment.
+    has_only_snapshots: bool,
     /// Snapshot files to delete.
     obsolete: Vec<String>,
     /// Set when the log ends before its newest snapshot: it must restart at this offset.
@@ -257,6 +272,7 @@ pub(crate) async fn inspect(
                 view: None,
                 files: Files {
                     snapshots: Vec::new(),
+                    has_only_snapshots: false,
                     obsolete: Vec::new(),
                     restart_at: None,
                     voters: vec![voters],
@@ -271,21 +287,30 @@ pub(crate) async fn inspect(
     }
 
     let saved = quorum_state::read(disk).await?;
-    let view = Log::inspect(disk, names::DIR, config.log)
+    let (ids, unfinished) = snapshot::files::list(disk)
+        .await
+        .map_err(|error| MetaLogError::io(&directory, "reading the snapshots", &error))?;
+
+    // The log can have gigabytes, and this node needs only the records after its newest snapshot.
+    let stored_start = points.log_starts().get(names::DIR).unwrap_or(Offset::ZERO);
+    let snapshot_end = ids.last().map_or(Offset::ZERO, |id| id.end);
+    let trusted = stored_start..snapshot_end.min(points.get(names::DIR));
+    let view = Log::inspect(disk, names::DIR, config.log, trusted)
         .await
         .map_err(|error| MetaLogError::log(&directory, "reading the log", &error))?;
 
     let segments_start = view
         .as_ref()
         .map_or(Offset::ZERO, |view| view.log_start_offset.offset());
-    let stored_start = points.log_starts().get(names::DIR).unwrap_or(Offset::ZERO);
     let start = stored_start.max(segments_start);
 
     let ValidSnapshots {
         mut snapshots,
         mut obsolete,
         voters: snapshot_voters,
-    } = valid_snapshots(disk, start).await?;
+    } = valid_snapshots(disk, ids, start).await?;
+    obsolete.extend(unfinished);
+
     let newest = snapshots.last().map(|snapshot| snapshot.id);
     let mut log = log_end(view.as_ref(), start, &snapshots);
 
@@ -335,11 +360,13 @@ pub(crate) async fn inspect(
         ..Setup::new(config.local, newest_voters)
     };
 
+    let has_only_snapshots = view.is_none() && newest.is_some();
     Ok(DiskState {
         setup,
         view,
         files: Files {
             snapshots,
+            has_only_snapshots,
             obsolete,
             restart_at: ahead.map(|id| id.end),
             voters,
@@ -358,20 +385,29 @@ struct ValidSnapshots {
     voters: Option<Voters>,
 }
 
-/// The valid snapshots on the disk that end at or after `start`, the start of the log. A corrupted
+/// The valid snapshots among `ids` that end at or after `start`, the start of the log. A corrupted
 /// snapshot is skipped when an older one and the log hold the same records.
 async fn valid_snapshots(
     disk: &Arc<dyn Disk>,
+    ids: Vec<SnapshotId>,
     start: Offset,
 ) -> Result<ValidSnapshots, MetaLogError> {
     let failed = |error: io::Error| MetaLogError::io(disk.path(), "reading the snapshots", &error);
-    let (ids, mut obsolete) = snapshot::files::list(disk).await.map_err(failed)?;
+    let mut obsolete = Vec::new();
     let mut snapshots: Vec<StoredSnapshot> = Vec::new();
     let mut voters: Option<Voters> = None;
     for id in ids.into_iter().rev() {
         let path = names::checkpoint(id.end, id.epoch);
         if id.end < start {
             obsolete.push(path);
+            continue;
+        }
+
+        // Of the older snapshots, retention needs only the size and the age.
+        if !snapshots.is_empty()
+            && let Some(older) = snapshot::files::describe(disk, id).await.map_err(failed)?
+        {
+            snapshots.push(older);
             continue;
         }
 

@@ -117,3 +117,33 @@ fn a_stalled_upload_gives_way_only_to_one_that_waits() {
         },
     );
 }
+
+#[test]
+fn the_streams_of_lines_of_one_user_leave_room_for_another() {
+    let settings =
+        format!("{LONG_TIMEOUT}\nmilena.http.max.requests=10\nmilena.http.users=ann:p,bo:p");
+    with_server(&settings, async |server| {
+        let mut client = server.http2().await;
+        let mut send = |name: &str, body| {
+            let login = Credentials::Password(milena_config::HttpUser {
+                name: name.to_owned(),
+                password: "p".to_owned(),
+            });
+            let request = hyper::Request::put("http://localhost/lines")
+                .header("authorization", login.header());
+            Box::pin(client.send_request(request.body(body).unwrap()))
+        };
+
+        // Only the stream that finds no room is answered.
+        let mut streams = Vec::from_iter((0..11).map(|_| send("ann", EmptyBody::stalled())));
+        let refused = std::future::poll_fn(|context| {
+            let mut answers = streams
+                .iter_mut()
+                .map(|stream| stream.as_mut().poll(context));
+            answers.find(Poll::is_ready).unwrap_or(Poll::Pending)
+        });
+        assert_eq!(refused.await.unwrap().status(), 503);
+
+        assert_eq!(send("bo", EmptyBody::ended()).await.unwrap().status(), 200);
+    });
+}

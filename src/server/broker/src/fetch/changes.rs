@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use futures_util::FutureExt;
 use milena_runtime::sync::Notify;
 use milena_runtime::{Runtime, Shared};
 
@@ -28,6 +29,8 @@ impl<K: Ord + Send> Changes<K> {
 
     /// Empties the set. The reader must look at the partitions afterwards, or it could miss a change.
     pub(crate) fn take(&self) -> BTreeSet<K> {
+        // A wake-up for these keys would be of no use now. One for a later key comes after this.
+        self.added.notified().now_or_never();
         self.keys.with_now(std::mem::take)
     }
 

@@ -9,4 +9,3 @@ pub(crate) mod session_partitions;
 pub(crate) mod sessions;
 pub(crate) mod topic_reader;
 pub(crate) mod waiters;
-mod waiting_produces;

@@ -8,11 +8,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use milena_probe::{always, buggify, sometimes};
 use milena_runtime::sync::Notify;
-use milena_runtime::{Clock, Lane, Runtime, Shared, select};
+use milena_runtime::{Clock, Lane, PerCore, Runtime, Shared, select};
 use milena_types::Instant;
 
 use crate::fetch::waiters::{Kind, Request, Waiters, Watch};
@@ -24,8 +23,7 @@ pub(crate) const FOREVER: Instant = Instant(u64::MAX);
 #[derive(Clone)]
 pub(crate) struct Purgatory {
     /// One for each core, so that no lock is taken by all requests.
-    shards: Arc<[Arc<Shard>]>,
-    next_shard: Arc<AtomicUsize>,
+    shards: PerCore<Arc<Shard>>,
 }
 
 /// Some of the requests, with one task that watches their deadlines.
@@ -71,10 +69,8 @@ pub(crate) struct Expired;
 impl Purgatory {
     /// Starts the tasks that watch the deadlines.
     pub(crate) fn start(runtime: &Runtime) -> Purgatory {
-        let cores = runtime.tasks.parallelism().max(1);
         Purgatory {
-            shards: (0..cores).map(|_| Shard::start(runtime)).collect(),
-            next_shard: Arc::default(),
+            shards: PerCore::new(runtime, || Shard::start(runtime)),
         }
     }
 
@@ -86,8 +82,7 @@ impl Purgatory {
         deadline: Instant,
     ) -> WaitingRequest {
         let request = Request::new(kind);
-        let turn = self.next_shard.fetch_add(1, Ordering::Relaxed);
-        let shard = self.shards[turn % self.shards.len()].clone();
+        let shard = self.shards.here().clone();
         let (listing, is_timer_earlier) = shard
             .waiting
             .with(|waiting| waiting.add(&request, deadline))

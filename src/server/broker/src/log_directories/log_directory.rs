@@ -6,10 +6,17 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 use milena_config::JournalSettings;
+use milena_log::names::{is_aside, is_rescue_dir};
 use milena_log::{Committer, Journal, JournalConfig, LogError, OffsetCheckpoint, RecoveryPoints};
+use milena_runtime::io::ErrorKind;
 use milena_runtime::sync::Notify;
 use milena_runtime::{Disk, Runtime, Shared, Signal};
 use milena_types::{DirectoryId, Offset};
+
+use super::sidelined_epochs::SidelinedEpochs;
+
+/// As [`JournalConfig::flood_rate`].
+const FLOOD_RATE: u64 = 64 << 20;
 
 /// The checkpoint of high watermarks.
 const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
@@ -31,6 +38,7 @@ pub struct LogDirectory {
     disk: Arc<dyn Disk>,
     points: RecoveryPoints,
     high_watermarks: OffsetCheckpoint,
+    pub(crate) sidelined_epochs: SidelinedEpochs,
     journal: Journal,
     committer: Committer,
     /// The logs that a checkpoint names and that were missing at the start.
@@ -69,13 +77,15 @@ impl LogDirectory {
             is_enabled: journal.is_enabled && role.partitions,
             bytes: journal.bytes,
             commit_bytes_max: journal.commit_bytes_max,
-            tail_bytes_max: tail_bytes_max.min(journal.bytes),
+            tail_bytes_max: tail_bytes_max.min(journal.bytes.saturating_mul(2)),
+            flood_rate: FLOOD_RATE,
         };
         let journal = Journal::recover(runtime, &disk, &points, config).await?;
 
         Ok(LogDirectory {
             id,
             role,
+            sidelined_epochs: SidelinedEpochs::new(runtime, &disk),
             committer: Committer::with_journal(runtime, disk.clone(), &journal),
             journal,
             disk,
@@ -163,13 +173,28 @@ impl LogDirectory {
     }
 
     /// The number of those directories that an operator has not removed or emptied yet.
-    pub(crate) async fn count_rescues(&self) -> usize {
+    /// `None` if this process knows of none.
+    pub(crate) async fn count_rescues(&self) -> Option<usize> {
+        let noted = self.noted_rescues();
         let mut count = 0;
-        for dir in self.noted_rescues() {
-            let listed = self.disk.list(&dir).await;
-            count += usize::from(listed.is_ok_and(|files| !files.is_empty()));
+        for dir in &noted {
+            count += usize::from(self.has_rescued_files(dir).await);
         }
-        count
+        (!noted.is_empty()).then_some(count)
+    }
+
+    /// Whether `dir` was noted with [`LogDirectory::note_rescue`], and still has those records.
+    pub(crate) async fn has_rescue(&self, dir: &str) -> bool {
+        let is_noted = self.noted_rescues().iter().any(|noted| noted == dir);
+        is_noted && self.has_rescued_files(dir).await
+    }
+
+    async fn has_rescued_files(&self, dir: &str) -> bool {
+        match self.disk.list(dir).await {
+            Ok(files) if is_rescue_dir(dir) => !files.is_empty(),
+            Ok(files) => files.iter().any(|file| is_aside(&file.name)),
+            Err(error) => error.kind() != ErrorKind::NotFound,
+        }
     }
 
     /// Whether any of its checkpoints names a log in `dir`.

@@ -3,6 +3,7 @@
 //! then the node stops.
 
 pub(crate) mod log_directory;
+mod sidelined_epochs;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

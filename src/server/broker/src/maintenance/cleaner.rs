@@ -266,7 +266,7 @@ impl Cleaner {
                 continue;
             };
 
-            let is_able = may_be_written(&partition.directory())
+            let is_able = may_be_written(partition.directory())
                 && self
                     .schedule
                     .with(|schedule| schedule.may_be_cleaned(id, now))
@@ -311,7 +311,7 @@ impl Cleaner {
             !self.is_running()
                 || self.has_old_limits()
                 || self.must_keep_more(candidate)
-                || !may_be_written(&partition.directory())
+                || !may_be_written(partition.directory())
         };
         let context = TaskContext {
             runtime: &self.runtime,
@@ -449,7 +449,7 @@ impl Partition {
         };
 
         log.swap_in(new).await?;
-        self.state.with(|state| state.show(log.view())).await;
+        self.state.with(|state| state.show(log)).await;
         Ok(())
     }
 

@@ -158,7 +158,7 @@ impl Scrubber {
 
             let found = log.apply_scrub(scrubbed);
             sometimes!("scrubbing found damage before any reader", found > 0);
-            partition.state.with(|state| state.show(log.view())).await;
+            partition.state.with(|state| state.show(log)).await;
         }
         drop(writer);
 

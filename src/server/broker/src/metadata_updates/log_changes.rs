@@ -221,7 +221,7 @@ impl MetadataUpdates {
             }
         }
 
-        let deletion = self.begin_deletion(name, id, hosted);
+        let deletion = self.begin_deletion(name, id, hosted, next);
         queue.with(|queue| queue.add(deletion)).await;
         busy
     }
@@ -260,20 +260,22 @@ impl MetadataUpdates {
         name: TopicPartition,
         id: TopicIdPartition,
         hosted: Hosted,
+        next: &Snapshot,
     ) -> LogTask<TaskInput> {
         let mut directory = None;
         if let Hosted::Online(partition) = &hosted {
-            self.directories.uncount_log(&partition.directory());
+            self.directories.uncount_log(partition.directory());
             directory = Some(partition.directory_id());
         }
 
+        let has_moved = next.image.topic_by_id(id.topic_id).is_some();
         LogTask {
             name,
             id,
             kind: TaskKind::Delete,
             directory,
             rank: NOT_ASKED,
-            input: TaskInput::Delete(hosted),
+            input: TaskInput::Delete { hosted, has_moved },
         }
     }
 
@@ -333,7 +335,8 @@ impl MetadataUpdates {
         {
             match opened {
                 Some(opened) if queue.with(|queue| queue.is_unwanted(id)).await => {
-                    let deletion = self.begin_deletion(name, id, opened.hosted);
+                    let snapshot = self.metadata.snapshot_now();
+                    let deletion = self.begin_deletion(name, id, opened.hosted, &snapshot);
                     queue.with(|queue| queue.delete_unwanted(deletion)).await;
                 }
                 Some(opened) => {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_config::TopicConfig;
-use milena_log::{LogFiles, copied};
+use milena_log::{LogFiles, Removal, copied};
 use milena_metadata::Partition as RegisteredPartition;
 use milena_probe::{always, buggify};
 use milena_runtime::sync::mpsc;
@@ -92,12 +92,11 @@ impl LogWorkers {
                 let wanted = self.wanted_log(&task, registered, settings);
                 Some(Box::pin(self.open(task.kind, wanted)).await)
             }
-            TaskInput::Delete(Hosted::Online(partition)) => {
-                delete(partition).await;
-                None
-            }
-            TaskInput::Delete(Hosted::Offline { .. }) => {
-                self.delete_unopened(&task).await;
+            TaskInput::Delete { hosted, has_moved } => {
+                match hosted {
+                    Hosted::Online(partition) => delete(partition, *has_moved).await,
+                    Hosted::Offline { .. } => self.delete_unopened(&task).await,
+                }
                 None
             }
         };
@@ -231,8 +230,15 @@ impl LogWorkers {
     }
 }
 
-async fn delete(partition: &Arc<Partition>) {
-    if let Err(reason) = partition.delete().await {
+async fn delete(partition: &Arc<Partition>, has_moved: bool) {
+    let removal = if has_moved {
+        // Boxed, so that the many deletions that run at once stay small.
+        Box::pin(partition.rescue_before_move()).await
+    } else {
+        Removal::Delete
+    };
+
+    if let Err(reason) = partition.remove(removal).await {
         partition.directory().fail(&reason);
     }
 }

@@ -35,7 +35,7 @@ const INFO: Metric = Metric::gauge(
 );
 const RESCUES: Metric = Metric::gauge(
     "milena_set_aside_directories",
-    "Directories with committed records that a leader lacked, if there are any.",
+    "Directories with committed records that a leader lacked, if there have been any.",
 );
 
 /// The volume that holds a directory.
@@ -43,7 +43,7 @@ pub(super) struct Volume {
     directory: String,
     space: Space,
     file_system: Option<&'static str>,
-    rescues: usize,
+    rescues: Option<usize>,
 }
 
 impl Volume {
@@ -52,7 +52,7 @@ impl Volume {
             directory: disk.path().to_owned(),
             space: disk.space().await.ok()?,
             file_system: disk.file_system().await,
-            rescues: 0,
+            rescues: None,
         })
     }
 
@@ -62,8 +62,8 @@ impl Volume {
             report.add(&SIZE, &[directory], self.space.total);
             report.add(&FREE, &[directory], self.space.free);
         }
-        if self.rescues > 0 {
-            report.add(&RESCUES, &[directory], self.rescues);
+        if let Some(rescues) = self.rescues {
+            report.add(&RESCUES, &[directory], rescues);
         }
         if let Some(file_system) = self.file_system {
             report.add(&INFO, &[directory, ("file_system", file_system)], 1);

@@ -133,7 +133,7 @@ impl BrokerMetrics {
         let mut produces = purgatory.count(&[Kind::Replication]);
         for hosted in snapshot.hosted.values() {
             if let Hosted::Online(partition) = hosted {
-                produces += partition.waiters.produces();
+                produces += partition.waiting_produces();
             }
         }
 

@@ -12,17 +12,18 @@ use milena_log::{AppendError, Log};
 use milena_probe::{always, buggify, sometimes};
 use milena_replica::{AckWait, Acknowledgement, Acks, Event};
 use milena_rpc::Request;
+use milena_runtime::Lane;
 use milena_tiering::METADATA_TOPIC;
 use milena_types::{
     ErrorCode, Instant, LeaderEpoch, LogEndOffset, LogStartOffset, Offset, Timestamp, TopicName,
 };
 
 use crate::fetch::purgatory::Expired;
-use crate::partition::Partition;
 use crate::partition::copying::check_duplicate;
 use crate::partition::refused::Refused;
 use crate::partition::traffic::Count;
 use crate::partition::verifications::{TransactionalBatch, Verification};
+use crate::partition::{Partition, State};
 
 /// How many partitions of one request or response are appended to together. Each write is handed to
 /// another thread, and writes that come together share the cost of waking it.
@@ -77,7 +78,7 @@ impl Partition {
         request: Option<&Request>,
     ) -> Result<Appended, Refused> {
         if acks != Acks::All && self.state.with(|state| state.note_lone_append()).await {
-            self.services.counters.lone_appends.inc();
+            self.services.counters.note_lone_append();
         }
 
         let origin = Origin::Client {
@@ -122,12 +123,12 @@ impl Partition {
     ) -> Result<Appended, Refused> {
         let mut writer = self.writer_of_leader().await?;
         let partition = self.clone();
-        let append = async move {
+        let append = Box::pin(async move {
             let log = writer.as_mut().ok_or(ErrorCode::NotLeaderOrFollower)?;
             partition
                 .append_to(log, batches, acks, origin, expected)
                 .await
-        };
+        });
         self.unless_deposed(append).await
     }
 
@@ -145,7 +146,7 @@ impl Partition {
             return Err(ErrorCode::KafkaStorageError.into());
         }
 
-        let leader_epoch = self
+        let (leader_epoch, ambiguous) = self
             .state
             .with(|state| {
                 state.replica.check_leader(expected)?;
@@ -154,12 +155,17 @@ impl Partition {
                     state.check_restored()?;
                 }
                 let leader_epoch = state.replica.check_append(acks)?;
-                state.check_gate().map(|()| leader_epoch)
+                let ambiguous = Partition::with_ambiguous_producer(state, &batches);
+                state.check_gate().map(|()| (leader_epoch, ambiguous))
             })
             .await?;
         self.check_space()?;
 
-        let ambiguous = self.with_ambiguous_producer(&batches);
+        // This producer waits for no commit, so it would never learn that a kill has lost a tail.
+        if acks == Acks::None {
+            log.write_through();
+        }
+
         let bytes: usize = batches.iter().map(|batch| batch.bytes.len()).sum();
         let now = self.runtime.clock.wall();
         let appended = match origin {
@@ -176,7 +182,7 @@ impl Partition {
                 let memory = &self.services.producer_memory;
                 let new_owner = match &request {
                     Some(request) => {
-                        memory.admit(self.id, log, &batches, request, self.runtime.clock.now())?
+                        memory.admit(self.id, log, &batches, request, &*self.runtime.clock)?
                     }
                     None => None,
                 };
@@ -201,12 +207,11 @@ impl Partition {
         let appended = appended.map_err(|error| self.refusal(error))?;
 
         let log_end = log.log_end_offset();
-        let view = log.view();
-        let log_start = view.log_start_offset;
+        let log_start = log.log_start_offset();
 
         if appended.duplicate {
             if let Some(batch) = ambiguous {
-                Box::pin(check_duplicate(&view, &batch, appended.base_offset)).await?;
+                Box::pin(check_duplicate(&log.view(), &batch, appended.base_offset)).await?;
             }
             sometimes!("a batch came a second time and was answered with its first offset");
         } else {
@@ -214,13 +219,11 @@ impl Partition {
             self.traffic.add(Count::RecordsIn, records.unsigned_abs());
             self.traffic.add(Count::BytesIn, bytes as u64);
 
-            self.state
-                .with(|state| {
-                    state.show(view);
-                    self.react(state, Event::Appended { log_end })
-                })
-                .await;
-            self.sync_later(log).await;
+            let publish = |state: &mut State, log: &Log| {
+                state.show(log);
+                self.react(state, Event::Appended { log_end });
+            };
+            self.change_and_sync(log, publish).await;
         }
 
         let required = LogEndOffset(appended.last_offset.next());
@@ -271,7 +274,7 @@ impl Partition {
 
     /// Waits for the answer to the producer, but not beyond `deadline`.
     pub(crate) async fn until_acknowledged(
-        &self,
+        self: &Arc<Partition>,
         wait: AckWait,
         deadline: Instant,
     ) -> Result<ErrorCode, Expired> {
@@ -282,11 +285,15 @@ impl Partition {
                 if let Acknowledgement::Done(code) = state.replica.acknowledgement(wait) {
                     return ControlFlow::Break(code);
                 }
-                ControlFlow::Continue(self.waiters.add_produce(&self.runtime, wait, deadline))
+                let now = self.runtime.clock.now();
+                if let Some(at) = state.produces.plan_timer(deadline, now) {
+                    self.expire_produces_from(at);
+                }
+                ControlFlow::Continue((state.produces.add(wait, deadline), now))
             });
-            let woken = match checked.await {
+            let (answer, now) = match checked.await {
                 ControlFlow::Break(code) => return Ok(code),
-                ControlFlow::Continue(woken) => woken,
+                ControlFlow::Continue(waiting) => waiting,
             };
             if self.directory().has_failed() {
                 return Ok(ErrorCode::KafkaStorageError);
@@ -294,13 +301,38 @@ impl Partition {
 
             // The batch is appended but not acknowledged in time, and the retry finds it in the log.
             let is_cut_short = !has_waited && buggify!("produce: no time to wait");
-            if is_cut_short || self.runtime.clock.now() >= deadline {
+            if is_cut_short || now >= deadline {
                 return Err(Expired);
             }
 
-            let _closed = woken.await;
+            if let Ok(code) = answer.await {
+                return Ok(code);
+            }
             has_waited = true;
         }
+    }
+
+    /// Starts a timer for the waiting produces. It does not keep a removed partition in memory.
+    fn expire_produces_from(self: &Arc<Partition>, first: Instant) {
+        let partition = Arc::downgrade(self);
+        let clock = self.runtime.clock.clone();
+        self.runtime
+            .spawn(Lane::Data, "produce-deadlines", async move {
+                let mut next = Some(first);
+                while let Some(at) = next {
+                    clock.sleep_until(at).await;
+                    let Some(partition) = partition.upgrade() else {
+                        return;
+                    };
+                    let expire = |state: &mut State| state.produces.expire(at, clock.now());
+                    next = partition.state.with(expire).await;
+                }
+            });
+    }
+
+    /// The number of produces that wait for their acknowledgement.
+    pub(crate) fn waiting_produces(&self) -> usize {
+        self.state.with_now(|state| state.produces.count())
     }
 
     /// Whether the producer can be answered, and the answer.

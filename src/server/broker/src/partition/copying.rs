@@ -250,7 +250,7 @@ impl Partition {
         self.state
             .with(|state| {
                 state.flush.truncated(log_end);
-                state.show(log.view());
+                state.show(log);
                 self.react(state, Event::Truncated { log_end });
             })
             .await;
@@ -258,10 +258,10 @@ impl Partition {
 
     /// The batch of an append, if its producer id is from before the cluster had a range of its own.
     /// A producer of another cluster may then have the same one.
-    pub(super) fn with_ambiguous_producer(&self, batches: &[Batch]) -> Option<Box<Batch>> {
+    pub(super) fn with_ambiguous_producer(state: &State, batches: &[Batch]) -> Option<Box<Batch>> {
         let [batch] = batches else { return None };
         let is_ambiguous = (0..PRODUCER_ID_RANGE).contains(&batch.header.producer_id.get())
-            && self.state.with_now(|state| state.copy.expects_stragglers);
+            && state.copy.expects_stragglers;
         is_ambiguous.then(|| Box::new(batch.clone()))
     }
 
@@ -285,7 +285,7 @@ impl Partition {
         }
 
         self.state.with_now(|state| {
-            state.show(log.view());
+            state.show(log);
             if has_restarted {
                 let at = log.log_start_offset().offset();
                 state.flush.truncated(LogEndOffset(at));

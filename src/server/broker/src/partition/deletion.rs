@@ -130,6 +130,6 @@ impl Partition {
 
     /// Shows readers the current log.
     pub(super) async fn show(&self, log: &Log) {
-        self.state.with(|state| state.show(log.view())).await;
+        self.state.with(|state| state.show(log)).await;
     }
 }

@@ -2,16 +2,20 @@
 //! that writer are sent to the new leader at once, instead of after their own timeouts.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use milena_log::Log;
+use milena_log::{Log, LogError};
 use milena_probe::sometimes;
 use milena_replica::Event;
 use milena_runtime::sync::OwnedMutexGuard;
-use milena_runtime::{Lane, select};
+use milena_runtime::{BoxFuture, Lane, select};
 use milena_types::{ErrorCode, LeaderEpoch};
 
 use crate::partition::refused::Refused;
 use crate::partition::{Partition, State};
+
+/// The pause after a failure to store an epoch, as on a full disk.
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 
 impl State {
     /// Notes an append that waits for no follower. Returns whether a follower could take over.
@@ -28,19 +32,69 @@ impl State {
 }
 
 impl Partition {
-    /// Notes that the controller may replace this leader, because its broker is sick.
-    pub(crate) fn expect_replacement(&self) {
+    /// Whether an append of the current leader epoch has waited for no follower.
+    pub(crate) fn has_appended_alone(&self) -> bool {
         self.state
-            .with_now(|state| state.sidelined_in = Some(state.replica.leader_epoch()));
+            .with_now(|state| state.lone_append_in == Some(state.replica.leader_epoch()))
     }
 
-    /// Whether `log` ends with an epoch in which this broker acknowledged records alone, and was
+    /// Notes that the controller may replace this leader, because its broker is sick.
+    pub(crate) fn expect_replacement(self: &Arc<Partition>) {
+        let unstored = self.state.with_now(|state| {
+            state.sidelined_in = Some(state.replica.leader_epoch());
+            if state.stored_lone_epoch == state.lone_append_in {
+                return None;
+            }
+            state.stored_lone_epoch = state.lone_append_in;
+            state.lone_append_in
+        });
+
+        // The disk may be the sick part, so nothing waits for it.
+        if let Some(epoch) = unstored {
+            let storing = self.clone().store_lone_epoch(epoch);
+            self.runtime.spawn(Lane::Data, "sidelined-epoch", storing);
+        }
+    }
+
+    /// Tries until the disk has `epoch`, since this broker may no longer lead by then.
+    async fn store_lone_epoch(self: Arc<Partition>, epoch: LeaderEpoch) {
+        let partition = self.name.to_string();
+        let is_current = |state: &mut State| state.stored_lone_epoch == Some(epoch);
+        while !self.directory().has_failed() && self.state.with(is_current).await {
+            let epochs = &self.directory().sidelined_epochs;
+            let Err(error) = epochs.store(&partition, epoch).await else {
+                return;
+            };
+
+            tracing::warn!(
+                partition,
+                %error,
+                "a restart now could delete records that only this broker acknowledged"
+            );
+            self.runtime.sleep(RETRY_DELAY).await;
+        }
+    }
+
+    /// Whether this broker acknowledged records alone in the `last` epoch of its log, and was
     /// sidelined. Apache Kafka would have kept that leader, and with it those records.
-    pub(crate) fn was_replaced_early(&self, log: &Log) -> bool {
-        let last = log.latest_epoch();
-        self.state.with_now(|state| {
-            last.is_some() && state.lone_append_in == last && state.sidelined_in >= last
-        })
+    pub(crate) async fn was_replaced_early(
+        &self,
+        last: Option<LeaderEpoch>,
+    ) -> Result<bool, LogError> {
+        let Some(epoch) = last else {
+            return Ok(false);
+        };
+        let is_remembered =
+            |state: &mut State| state.lone_append_in == last && state.sidelined_in >= last;
+        if self.state.with(is_remembered).await {
+            return Ok(true);
+        }
+
+        let dir = self.name.to_string();
+        self.directory()
+            .sidelined_epochs
+            .contains(&dir, epoch)
+            .await
     }
 
     /// The controller has said that the leader epoch `ended` is over. An append may still complete
@@ -78,11 +132,10 @@ impl Partition {
     /// Waits for `append`, unless this leader is deposed first. Then the append goes on in a task,
     /// since it may have begun to write. It must hold the writer, so that no new epoch begins before
     /// it has ended.
-    pub(super) async fn unless_deposed<T>(
+    pub(super) async fn unless_deposed<T: 'static>(
         self: &Arc<Partition>,
-        append: impl Future<Output = Result<T, Refused>> + Send + 'static,
+        mut append: BoxFuture<'static, Result<T, Refused>>,
     ) -> Result<T, Refused> {
-        let mut append = Box::pin(append);
         select! {
             appended = &mut append => return appended,
             () = self.until_deposed() => {}

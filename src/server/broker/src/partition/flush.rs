@@ -9,14 +9,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_log::{Log, SyncFailed, Unsynced};
+use milena_log::names::rescue_id;
+use milena_log::{Log, LogError, Removal, SyncFailed, Unsynced};
 use milena_probe::{always, buggify, sometimes};
 use milena_replica::Event;
 use milena_runtime::Lane;
-use milena_types::{Instant, LogEndOffset, Offset};
+use milena_types::{Instant, LogEndOffset, Offset, Uuid};
 
-use crate::fetch::waiters::Kind;
-use crate::partition::Partition;
+use crate::partition::waiting_produces::Answers;
+use crate::partition::{Partition, State};
 
 /// The most unfinished submissions of one partition.
 const SUBMISSIONS_MAX: u32 = 64;
@@ -151,17 +152,33 @@ impl FlushState {
 impl Partition {
     /// Submits unsynced records if they are due.
     pub(crate) async fn sync_later(self: &Arc<Partition>, log: &mut Log) {
+        self.change_and_sync(log, |_, _| {}).await;
+    }
+
+    /// As [`Partition::sync_later`] after `change`, with one access to the state for both.
+    pub(crate) async fn change_and_sync<R>(
+        self: &Arc<Partition>,
+        log: &mut Log,
+        change: impl FnOnce(&mut State, &Log) -> R,
+    ) -> R {
         let log_end = log.log_end_offset();
         let rolled = log.has_unsynced_roll();
         let now = self.runtime.clock.now();
-        let (begins, is_due, timer_at, has_new_tail) = self
+        let (changed, begins, is_due, timer_at, has_new_tail) = self
             .state
             .with(|state| {
+                let changed = change(state, log);
                 let begins = state.flush.begin(log_end, rolled, now);
                 let is_due = begins || state.flush.is_due_later;
                 let timer_at = state.flush.plan_timer();
                 log.replicated_up_to(state.replica.high_watermark().offset());
-                (begins, is_due, timer_at, Partition::review_tail(state, log))
+                (
+                    changed,
+                    begins,
+                    is_due,
+                    timer_at,
+                    Partition::review_tail(state, log),
+                )
             })
             .await;
 
@@ -184,6 +201,7 @@ impl Partition {
         if has_new_tail {
             self.watch_tail(log_end);
         }
+        changed
     }
 
     /// Sets a timer that submits unsynced records. It does not keep a removed partition in memory.
@@ -220,13 +238,19 @@ impl Partition {
 
     /// Called by the group commit when a sync has ended.
     fn on_synced(self: Arc<Partition>, synced: Result<LogEndOffset, SyncFailed>) {
-        if let Ok(log_end) = synced {
-            self.on_durable(log_end);
-        }
-        let is_due_again = self.state.with_now(|state| state.flush.end());
+        let (answers, is_due_again) = self.state.with_now(|state| {
+            let answers = match synced {
+                Ok(log_end) => self.react_without_answering(state, Event::Durable { log_end }),
+                Err(_) => Answers::default(),
+            };
+            (answers, state.flush.end())
+        });
+        // Waking another thread takes long, so appends must not wait for the state meanwhile.
+        answers.send();
 
         if let Err(error) = synced {
             self.directory().fail(&format!("{}: {error}", self.name));
+            self.state.with_now(|state| state.produces.wake_all());
             self.waiters.wake_all();
         }
 
@@ -239,28 +263,6 @@ impl Partition {
                 }
             });
         }
-    }
-
-    /// Tells the core, and wakes requests only after the state is unlocked. They run on other threads
-    /// than the committer, and would block on that lock at once.
-    fn on_durable(&self, log_end: LogEndOffset) {
-        let (before, after) = self.state.with_now(|state| {
-            let before = state.replica.high_watermark().offset();
-            self.react_without_waking(state, Event::Durable { log_end });
-            let after = state.replica.high_watermark().offset();
-
-            // A produce can be answered as soon as the state is unlocked, and the next fetch of a
-            // session must then find its records.
-            if after != before {
-                self.waiters.tell_sessions();
-            }
-            (before, after)
-        });
-
-        // Only a new high watermark changes anything for a fetch.
-        let only = (after == before).then_some(Kind::Replication);
-        let reached = after.max(log_end.offset());
-        self.waiters.wake_up_to(reached, only);
     }
 
     /// Syncs and closes the log: every later append is rejected. Fails if something could not be
@@ -286,9 +288,9 @@ impl Partition {
             .map_err(|error| format!("{}: {error}", self.name))
     }
 
-    /// Deletes the log without syncing it: every later append is rejected, and the name of its
-    /// directory is free when this returns.
-    pub(crate) async fn delete(self: &Arc<Partition>) -> Result<(), String> {
+    /// Deletes the log without syncing it, or sets it aside. Every later append is rejected, and the
+    /// name of its directory is free when this returns.
+    pub(crate) async fn remove(self: &Arc<Partition>, removal: Removal) -> Result<(), String> {
         self.stop_leading().await;
         let mut writer = self.writer.lock().await;
         let Some(log) = writer.take() else {
@@ -297,15 +299,29 @@ impl Partition {
 
         self.until_synced().await;
         if self.directory().has_failed() {
-            // the next start deletes it
+            // The next start deletes it if its topic is deleted, and otherwise sets it aside.
             return Ok(());
         }
 
         self.directory().forget_log(&self.name.to_string());
         let unique = self.runtime.entropy.uuid();
-        log.delete(unique)
-            .await
-            .map_err(|error| format!("{}: {error}", self.name))
+        let removed = match removal {
+            Removal::Delete => log.delete(unique).await,
+            Removal::SetAside => Box::pin(self.keep_whole(log, rescue_id(unique))).await,
+        };
+        removed.map_err(|error| format!("{}: {error}", self.name))
+    }
+
+    async fn keep_whole(&self, log: Log, unique: Uuid) -> Result<(), LogError> {
+        let aside = log.set_aside(unique).await?;
+        self.directory().note_rescue(aside.clone());
+        tracing::error!(
+            partition = %self.name,
+            directory = self.directory().disk().path(),
+            "the replica has moved, but its whole log is kept as `{aside}`, because the records that \
+             only it has could not be taken out"
+        );
+        Ok(())
     }
 
     /// Syncs all records of `log`, also those that are not due, unless its directory fails.

@@ -14,6 +14,7 @@ mod first_sequence;
 pub(crate) mod flush;
 pub(crate) mod follower_cache;
 pub(crate) mod metadata_changes;
+mod place;
 pub(crate) mod producer_memory;
 pub(crate) mod read;
 pub(crate) mod refused;
@@ -24,6 +25,7 @@ pub(crate) mod tiering;
 pub(crate) mod traffic;
 pub(crate) mod transactions;
 pub(crate) mod verifications;
+mod waiting_produces;
 
 use std::sync::Arc;
 
@@ -51,11 +53,13 @@ use fetcher_link::FetcherLink;
 use flush::FlushState;
 use follower_cache::{CacheMemory, FollowerCache};
 use metadata_changes::{MetadataChange, PendingChange};
+use place::Place;
 use producer_memory::{HeldProducers, ProducerMemory};
 use report_queue::ReportQueue;
 use settings::PartitionSettings;
 use traffic::Traffic;
 use verifications::Verifications;
+use waiting_produces::{Answers, WaitingProduces};
 
 /// One partition on this node. Its parts are locked separately.
 pub struct Partition {
@@ -82,7 +86,7 @@ pub struct Partition {
     /// Raised when a submission to the group commit has ended.
     pub(crate) synced: Signal,
     /// The log directory that holds the log.
-    pub(crate) place: Shared<Arc<LogDirectory>>,
+    pub(crate) place: Place,
     /// Locked while another task than the writer works on the files of the log: compaction, or a
     /// copy to another directory.
     pub(crate) maintenance: Mutex<()>,
@@ -92,7 +96,7 @@ pub struct Partition {
     /// Whether the log was created although this node should have had one already, so that it may
     /// lack committed records.
     pub(crate) is_recreated: bool,
-    /// The counts of its topic.
+    /// Its part of the counts of its topic.
     pub(crate) traffic: Arc<Traffic>,
     pub(crate) services: PartitionServices,
 }
@@ -116,7 +120,10 @@ pub(crate) struct PartitionServices {
 /// The parts of a partition that can be used while its writer is locked.
 pub(crate) struct State {
     pub(crate) replica: Replica,
-    view: Arc<LogView>,
+    /// What the core has decided at the last event.
+    actions: Vec<Action>,
+    produces: WaitingProduces,
+    pub(crate) view: Arc<LogView>,
     held_producers: HeldProducers,
     pub(crate) flush: FlushState,
     /// Whether a task will look at the tail of the log.
@@ -153,6 +160,8 @@ pub(crate) struct State {
     lone_append_in: Option<LeaderEpoch>,
     /// The last leader epoch in which this broker was sidelined.
     sidelined_in: Option<LeaderEpoch>,
+    /// The last value of `lone_append_in` that was given to the disk.
+    stored_lone_epoch: Option<LeaderEpoch>,
     /// The replicas outside the ISR that have all committed records (KIP-966).
     pub(crate) elr: Vec<NodeId>,
 }
@@ -184,20 +193,19 @@ impl State {
         true
     }
 
-    /// Shows readers `view` from now on.
-    pub(crate) fn show(&mut self, view: Arc<LogView>) {
+    /// Shows readers `log` as it is now.
+    pub(crate) fn show(&mut self, log: &Log) {
         always!(
-            view.log_start_offset >= self.view.log_start_offset,
+            log.log_start_offset() >= self.view.log_start_offset,
             "L17: a log start only grows"
         );
-        self.show_replacement(view);
+        self.show_replacement(log);
     }
 
     /// As [`State::show`], for a new log that replaced this one and can start at a lower offset.
-    pub(crate) fn show_replacement(&mut self, view: Arc<LogView>) {
-        self.held_producers.set(view.producers.count);
-        self.view = view;
-
+    pub(crate) fn show_replacement(&mut self, log: &Log) {
+        log.renew_view(&mut self.view);
+        self.held_producers.set(self.view.producers.count);
         // A follower sends its log start and its last epoch to the leader.
         self.fetcher.notify();
     }
@@ -256,6 +264,8 @@ impl Partition {
 
         let state = State {
             replica: Replica::new(services.node_id, settings.replica, opened),
+            actions: Vec::new(),
+            produces: WaitingProduces::default(),
             view: log.view(),
             flush: FlushState::new(settings.flush, log.log_end_offset()),
             held_producers: HeldProducers::new(
@@ -280,6 +290,7 @@ impl Partition {
             deposed_in: None,
             lone_append_in: None,
             sidelined_in: None,
+            stored_lone_epoch: None,
             elr: Vec::new(),
         };
 
@@ -299,7 +310,7 @@ impl Partition {
             changes_applied: Signal::new(),
             deposed: Signal::new(),
             synced: Signal::new(),
-            place: runtime.shared(Arc::new(directory.clone())),
+            place: Place::new(directory),
             maintenance: Mutex::new(()),
             cache_fill: Mutex::new(()),
             is_recreated: false,
@@ -338,7 +349,8 @@ impl Partition {
         // start of its epoch (KAFKA-7415).
         self.state
             .with(|state| {
-                for action in self.react(state, event) {
+                self.react(state, event);
+                for action in state.actions.drain(..) {
                     if let Action::AssignEpochStart {
                         leader_epoch,
                         start,
@@ -356,7 +368,7 @@ impl Partition {
                 }
 
                 if is_sound {
-                    state.show(log.view());
+                    state.show(log);
                 }
             })
             .await;
@@ -413,47 +425,21 @@ impl Partition {
     }
 
     /// Passes `event` to the core, and wakes the requests that may be complete now.
-    pub(crate) fn react(&self, state: &mut State, event: Event) -> Vec<Action> {
-        let is_append = matches!(event, Event::Appended { .. });
-        let is_fetch = matches!(event, Event::Fetched(_));
-        let is_progress = is_progress_of_replicas(&event, &state.replica);
-        let actions = self.react_without_waking(state, event);
-
-        let has_followers = state
-            .replica
-            .leadership()
-            .is_some_and(|leads| leads.replicas.len() > 1);
-        let has_advanced = actions
-            .iter()
-            .any(|action| matches!(action, Action::AdvanceHighWatermark { .. }));
-        let must_review = actions
-            .iter()
-            .any(|action| matches!(action, Action::ReviewWaiters));
-
-        if has_advanced && is_fetch {
-            let high_watermark = state.replica.high_watermark().offset();
-            self.waiters.wake_up_to(high_watermark, None);
-        } else if has_advanced || (must_review && !is_progress) {
-            self.waiters.wake_all();
-        } else if must_review {
-            // This can complete a produce or a deletion, and changes nothing for a fetch.
-            self.waiters.wake(Kind::Replication);
-        } else if is_append && has_followers {
-            // Followers get records before they are durable.
-            self.waiters.wake(Kind::FollowerFetch);
-        }
-
-        actions
+    pub(crate) fn react(&self, state: &mut State, event: Event) {
+        self.react_without_answering(state, event).send();
     }
 
-    /// Passes `event` to the core. The caller must wake the requests that may be complete now.
-    fn react_without_waking(&self, state: &mut State, event: Event) -> Vec<Action> {
+    /// As [`Partition::react`], but returns the answers to produces. The fetch sessions know of the
+    /// change by then, so a client that fetches after its answer finds its records.
+    fn react_without_answering(&self, state: &mut State, event: Event) -> Answers {
         tracing::trace!(partition = %self.name, ?event, "replica");
-        let mut actions = Vec::new();
+        let is_append = matches!(event, Event::Appended { .. });
+        let is_progress = is_progress_of_replicas(&event, &state.replica);
         let isr_before = state.isr_size();
+        state.actions.clear();
         state
             .replica
-            .on_event(event, self.runtime.now(), &mut actions);
+            .on_event(event, self.runtime.now(), &mut state.actions);
 
         let counters = &self.services.counters;
         counters.isr_resized(isr_before, state.isr_size());
@@ -466,18 +452,40 @@ impl Partition {
             state.follower_cache = FollowerCache::default();
         }
 
-        for action in &actions {
+        let mut has_advanced = false;
+        let mut must_review = false;
+        for action in &state.actions {
             tracing::trace!(partition = %self.name, ?action, "replica");
             match action {
                 Action::AlterPartition(alteration) => {
                     self.services.isr_changes.add(self.id, alteration.clone());
                 }
-                Action::ReviewFetch | Action::AdvanceHighWatermark { .. } => state.fetcher.notify(),
+                Action::AdvanceHighWatermark { .. } => {
+                    has_advanced = true;
+                    state.fetcher.notify();
+                }
+                Action::ReviewFetch => state.fetcher.notify(),
+                Action::ReviewWaiters => must_review = true,
                 _ => {}
             }
         }
 
-        actions
+        if has_advanced || (must_review && !is_progress) {
+            self.waiters.wake_all();
+        } else if must_review {
+            // This can complete a produce or a deletion, and changes nothing for a fetch.
+            self.waiters.wake(Kind::Replication);
+        } else {
+            // Followers get records before they are durable.
+            let leadership = state.replica.leadership();
+            if is_append && leadership.is_some_and(|leads| leads.replicas.len() > 1) {
+                self.waiters.wake(Kind::FollowerFetch);
+            }
+            return Answers::default();
+        }
+        state
+            .produces
+            .take_answered(|wait| state.replica.acknowledgement(wait))
     }
 
     /// The state of this replica.
@@ -500,8 +508,8 @@ impl Partition {
     }
 
     /// The log directory that holds the log. It does not change while the writer is locked.
-    pub(crate) fn directory(&self) -> Arc<LogDirectory> {
-        self.place.with_now(|place| place.clone())
+    pub(crate) fn directory(&self) -> &LogDirectory {
+        self.place.directory()
     }
 
     /// The id of the log directory that holds the log.
@@ -570,7 +578,7 @@ impl Partition {
 
             // The view has the number of producers, and no append may follow that renews it.
             if !self.directory().has_failed() && log.fenced().is_none() {
-                self.state.with(|state| state.show(log.view())).await;
+                self.state.with(|state| state.show(log)).await;
             }
         }
     }

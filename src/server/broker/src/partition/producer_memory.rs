@@ -8,9 +8,9 @@ use milena_batch::Batch;
 use milena_log::Log;
 use milena_metrics::{Metric, Report};
 use milena_rpc::Request;
-use milena_runtime::{Runtime, Shared};
+use milena_runtime::{Clock, Runtime, Shared};
 use milena_security::quota::{FirstBatch, ProducerBudget, ProducerOwner};
-use milena_types::{ErrorCode, Instant, TopicIdPartition};
+use milena_types::{ErrorCode, TopicIdPartition};
 
 use crate::partition::refused::Refused;
 
@@ -51,7 +51,7 @@ impl ProducerMemory {
         log: &Log,
         batches: &[Batch],
         request: &Request,
-        now: Instant,
+        clock: &dyn Clock,
     ) -> Result<Option<ProducerOwner>, Refused> {
         let is_new = |batch: &&Batch| {
             let id = batch.header.producer_id;
@@ -74,6 +74,7 @@ impl ProducerMemory {
             client_id,
         );
         let expiration_ms = log.config().producer_id_expiration_ms.unsigned_abs();
+        let now = clock.now();
         let is_admitted = self.budget.with_now(|budget| {
             budget.expire(now, Duration::from_millis(expiration_ms));
             budget.admit(&owner, batch, self.held.load(Ordering::Relaxed), now)

@@ -182,7 +182,7 @@ impl Partition {
         self.state
             .with(|state| {
                 state.flush.truncated(LogEndOffset(at));
-                state.show(log.view());
+                state.show(log);
                 self.react(state, Event::Restored { at });
             })
             .await;

@@ -1,11 +1,11 @@
-//! Counts what is written to and read from each topic on this broker. The partitions of a topic
-//! share its counts, so a request finds them without a look-up.
+//! Counts what is written to and read from each topic on this broker. Each partition has counts of
+//! its own, so that the cores that serve one topic share nothing. A scrape adds them up.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use milena_batch::{BatchError, RecordReason};
-use milena_metrics::Counter;
 use milena_types::{ErrorCode, TopicId};
 
 use crate::partition::refused::Refused;
@@ -31,17 +31,17 @@ pub(crate) enum Count {
 
 const COUNTS: usize = Count::MissingKey as usize + 1;
 
-/// The counts of one topic, or a sum of them.
+/// The counts of one partition, or a sum of them.
 #[derive(Default, Debug)]
-pub(crate) struct Traffic([Counter; COUNTS]);
+pub(crate) struct Traffic([AtomicU64; COUNTS]);
 
 impl Traffic {
     pub(crate) fn add(&self, count: Count, amount: u64) {
-        self.0[count as usize].inc_by(amount);
+        self.0[count as usize].fetch_add(amount, Ordering::Relaxed);
     }
 
     pub(crate) fn get(&self, count: Count) -> u64 {
-        self.0[count as usize].get()
+        self.0[count as usize].load(Ordering::Relaxed)
     }
 
     /// Counts a batch of `bytes` that was refused. As in Kafka, a request has not failed if the
@@ -94,7 +94,7 @@ impl Traffic {
 
     fn add_all(&self, other: &Traffic) {
         for (sum, count) in self.0.iter().zip(&other.0) {
-            sum.inc_by(count.get());
+            sum.fetch_add(count.load(Ordering::Relaxed), Ordering::Relaxed);
         }
     }
 }
@@ -102,7 +102,7 @@ impl Traffic {
 /// The counts of all topics that have a partition on this broker.
 #[derive(Default)]
 pub(crate) struct TopicTraffic {
-    by_topic: BTreeMap<TopicId, Arc<Traffic>>,
+    by_topic: BTreeMap<TopicId, Vec<Arc<Traffic>>>,
     /// The sum of the topics that are gone, so that the broker's total never falls.
     retired: Traffic,
     /// The number of topics at which those that are gone are looked for next.
@@ -110,27 +110,36 @@ pub(crate) struct TopicTraffic {
 }
 
 impl TopicTraffic {
-    /// The counts for a partition of `topic`.
+    /// The counts for a new partition of `topic`.
     pub(crate) fn of(&mut self, topic: TopicId) -> Arc<Traffic> {
         // A broker that nobody scrapes must forget deleted topics too.
         if self.by_topic.len() >= self.retire_at {
             self.retire_unused();
         }
 
-        self.by_topic.entry(topic).or_default().clone()
+        let traffic = Arc::<Traffic>::default();
+        self.by_topic
+            .entry(topic)
+            .or_default()
+            .push(traffic.clone());
+        traffic
     }
 
     /// The counts of each topic, and the sum of all topics that the broker ever had.
-    pub(crate) fn all(&mut self) -> (Vec<(TopicId, Arc<Traffic>)>, Traffic) {
+    pub(crate) fn all(&mut self) -> (Vec<(TopicId, Traffic)>, Traffic) {
         self.retire_unused();
 
         let total = Traffic::default();
         total.add_all(&self.retired);
 
         let mut topics = Vec::with_capacity(self.by_topic.len());
-        for (topic, traffic) in &self.by_topic {
-            total.add_all(traffic);
-            topics.push((*topic, traffic.clone()));
+        for (topic, partitions) in &self.by_topic {
+            let sum = Traffic::default();
+            for traffic in partitions {
+                sum.add_all(traffic);
+            }
+            total.add_all(&sum);
+            topics.push((*topic, sum));
         }
 
         (topics, total)
@@ -138,12 +147,16 @@ impl TopicTraffic {
 
     /// Removes the counts that no partition holds any more.
     pub(crate) fn retire_unused(&mut self) {
-        self.by_topic.retain(|_, traffic| {
-            let is_used = Arc::get_mut(traffic).is_none();
-            if !is_used {
-                self.retired.add_all(traffic);
+        self.by_topic.retain(|_, partitions| {
+            let unused = Vec::from_iter(
+                partitions.extract_if(.., |traffic| Arc::get_mut(traffic).is_some()),
+            );
+            // The counts of a topic must not fall when one of its partitions leaves.
+            let heir = partitions.first().map_or(&self.retired, Arc::as_ref);
+            for traffic in unused {
+                heir.add_all(&traffic);
             }
-            is_used
+            !partitions.is_empty()
         });
         self.retire_at = 2 * self.by_topic.len() + 1;
     }
@@ -160,7 +173,8 @@ mod tests {
         let id = |number: u128| Uuid(number.to_be_bytes());
         let mut topics = TopicTraffic::default();
         let kept = topics.of(id(0));
-        kept.add(Count::BytesIn, 5);
+        kept.add(Count::BytesIn, 3);
+        topics.of(id(0)).add(Count::BytesIn, 2);
 
         for number in 1..=1_000 {
             topics.of(id(number)).add(Count::BytesIn, 1);

@@ -225,10 +225,10 @@ impl Partition {
         let mut writer = self.writer_of_leader().await?;
         let partition = self.clone();
         let new = *new;
-        let append = async move {
+        let append = Box::pin(async move {
             let log = writer.as_mut().ok_or(ErrorCode::NotLeaderOrFollower)?;
             partition.append_marker_to(log, &new).await
-        };
+        });
         self.unless_deposed(append).await
     }
 

@@ -390,7 +390,7 @@ impl ReplicaMover {
             None => {
                 check_space(&partition, &destination, 0).await?;
                 let created =
-                    LogCopy::create(&self.removal, &partition, &from, destination, config).await;
+                    LogCopy::create(&self.removal, &partition, from, destination, config).await;
                 created.map_err(|error| error.to_string())?
             }
         };
@@ -552,10 +552,7 @@ impl ReplicaMover {
 
         // The partition belongs to the destination now, even if the copy did not open. In that case
         // the destination fails below, so that nothing more is appended to the original.
-        partition
-            .place
-            .with(|place| *place = Arc::new(copy.destination.clone()))
-            .await;
+        partition.place.move_to(&copy.destination);
         self.directories.count_log(&copy.destination);
         partition.services.directory_reports.add(partition.id, ());
 
@@ -566,7 +563,7 @@ impl ReplicaMover {
                 let high_watermark = partition
                     .state
                     .with(|state| {
-                        state.show(new.view());
+                        state.show(&new);
                         state.replica.high_watermark().offset()
                     })
                     .await;
@@ -585,7 +582,7 @@ impl ReplicaMover {
             return Ok(Switch::Done);
         }
 
-        self.removal.delete_now(&from, &dir).await;
+        self.removal.delete_now(from, &dir).await;
         if !from.has_failed()
             && let Err(error) = copied::unmark(disk, &dir).await
         {

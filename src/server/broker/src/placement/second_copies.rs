@@ -42,7 +42,8 @@ impl History {
             compacted: true,
             ..LogConfig::DEFAULT
         };
-        let Some(view) = Log::inspect(directory.disk(), dir, with_holes).await? else {
+        let trusted = Offset::ZERO..Offset::ZERO;
+        let Some(view) = Log::inspect(directory.disk(), dir, with_holes, trusted).await? else {
             return Ok(History::default());
         };
 

@@ -75,7 +75,10 @@ struct Fetcher {
     session: LeaderSession,
     appends: AnswerAppends,
     syncing: SyncingAnswers,
+    /// For the short waits for the disk.
     alarm: Alarm,
+    /// For late answers of the leader.
+    late_alarm: Alarm,
     backoff: FetchBackoff,
     tiered_starts: TieredStarts,
     /// Some partitions are left out until then because of the throttle.
@@ -98,6 +101,7 @@ pub(crate) fn start(context: &FetcherContext, leader: NodeId) -> Inbox {
         appends: AnswerAppends::new(&context.runtime, changed.clone()),
         syncing: SyncingAnswers::default(),
         alarm: Alarm::new(&context.runtime),
+        late_alarm: Alarm::new(&context.runtime),
         backoff: FetchBackoff::default(),
         tiered_starts: TieredStarts::new(&context.runtime, context.tier.clone(), changed),
         throttled_until: None,
@@ -321,7 +325,7 @@ impl Fetcher {
         let answered = select! {
             answered = request => Some(answered?),
             () = until_obsolete(&self.followed.inbox.changes, &self.wanted) => None,
-            never = suspect_while_late(&self.context, self.leader) => match never {},
+            never = suspect_while_late(&self.context, self.leader, &mut self.late_alarm) => match never {},
         };
         let Some((client, answers)) = answered else {
             // a leader that lost its power never answers earlier requests, even after it is back
@@ -493,10 +497,14 @@ async fn connect(
 }
 
 /// Has the leader probed while its answer is late. The fetch itself waits much longer.
-async fn suspect_while_late(context: &FetcherContext, leader: NodeId) -> Infallible {
+async fn suspect_while_late(
+    context: &FetcherContext,
+    leader: NodeId,
+    alarm: &mut Alarm,
+) -> Infallible {
     let usual_wait = context.config.server.replication.fetch_wait_max;
     loop {
-        context.runtime.sleep(usual_wait + LATE).await;
+        alarm.until(alarm.now().after(usual_wait + LATE)).await;
         context.peers.suspect(leader).await;
     }
 }

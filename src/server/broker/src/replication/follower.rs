@@ -80,7 +80,7 @@ impl Partition {
         self.state
             .with(|state| {
                 let next = state.replica.fetch_ahead()?;
-                let view = state.view();
+                let view = &state.view;
                 Some(FetchPosition {
                     next,
                     acknowledged: state.replica.own_end().offset(),
@@ -136,11 +136,11 @@ impl Partition {
                     .map(|(epoch, end)| EpochEnd { epoch, end });
                 let to = truncation_point(leader, own, log.log_end_offset());
                 let may_be_last_copy = !self.is_explained_by_compaction(log, leader, &response);
-                self.truncate(&mut writer, to, response.log_start, may_be_last_copy)
-                    .await
+                // The rare steps are boxed, so that the future of every append is small.
+                Box::pin(self.truncate(&mut writer, to, response.log_start, may_be_last_copy)).await
             }
             Verdict::Append if self.is_in_doubt(log, response.log_start) => {
-                if !self.discard_records(log).await {
+                if !Box::pin(self.discard_records(log)).await {
                     return NextStep::BackOff;
                 }
                 self.show_restarted(log, response.log_start).await;
@@ -267,7 +267,7 @@ impl Partition {
         self.state
             .with(|state| {
                 state.flush.truncated(LogEndOffset(at));
-                state.show(log.view());
+                state.show(log);
                 self.react(state, Event::LogReset { at });
             })
             .await;
@@ -304,6 +304,11 @@ impl Partition {
             return NextStep::BackOff;
         };
 
+        let was_replaced_early = match self.was_replaced_early(log.latest_epoch()).await {
+            Ok(was_replaced_early) => was_replaced_early,
+            Err(error) => return self.truncation_failed(&error),
+        };
+
         // Afterwards nothing would report the remaining records as durable.
         self.sync_everything(log).await;
         if self.directory().has_failed() {
@@ -318,7 +323,7 @@ impl Partition {
             .await;
         let first = to.max(leader_start).max(log.local_start());
         let has_committed = may_be_last_copy && first < high_watermark.offset();
-        let acknowledged = if self.was_replaced_early(log) {
+        let acknowledged = if was_replaced_early {
             first..log.log_end_offset().offset()
         } else if has_committed {
             first..high_watermark.offset()
@@ -338,15 +343,60 @@ impl Partition {
         };
 
         if removal == Removal::SetAside && next == NextStep::Fetch {
-            sometimes!("a follower set committed records aside", has_committed);
-            sometimes!(
-                "a sidelined leader set uncommitted records aside",
-                !has_committed
-            );
-            self.report_set_aside(acknowledged);
             self.rescue_aside_files().await;
+            self.report_set_aside(acknowledged, has_committed);
         }
         next
+    }
+
+    /// Call this before the log is removed because its replica has moved away. It takes out the records
+    /// that only this log has. If it cannot, as on a full disk, the whole log must be set aside.
+    pub(crate) async fn rescue_before_move(self: &Arc<Partition>) -> Removal {
+        self.stop_leading().await;
+        if let Err(lone) = self.set_lone_records_aside().await {
+            self.report_set_aside(lone, false);
+            return Removal::SetAside;
+        }
+
+        // A full disk may have kept records inside the log's directory, and may have space by now.
+        let dir = self.name.to_string();
+        if self.directory().has_rescue(&dir).await {
+            self.rescue_aside_files().await;
+        }
+        if self.directory().has_rescue(&dir).await {
+            Removal::SetAside
+        } else {
+            Removal::Delete
+        }
+    }
+
+    /// A sidelined leader may never have reached its successor, and then no truncation has set its last
+    /// records aside. The error has their offsets if they are still in the log.
+    async fn set_lone_records_aside(self: &Arc<Partition>) -> Result<(), Range<Offset>> {
+        let mut writer = self.writer.lock().await;
+        let Some(log) = writer.as_ref() else {
+            return Ok(());
+        };
+
+        let high_watermark = self
+            .state
+            .with(|state| state.replica.high_watermark())
+            .await;
+        let first = high_watermark.offset().max(log.local_start());
+        let end = log.log_end_offset().offset();
+        if first >= end {
+            return Ok(());
+        }
+
+        let next = match self.was_replaced_early(log.latest_epoch()).await {
+            Ok(true) => self.truncate(&mut writer, first, Offset::ZERO, false).await,
+            Ok(false) => return Ok(()),
+            Err(error) => self.truncation_failed(&error),
+        };
+        match next {
+            NextStep::Fetch => Ok(()),
+            _ => Err(first..end),
+        }
     }
 
     /// Takes the set-aside files out of the log's directory, which a move of the replica deletes.
@@ -361,17 +411,26 @@ impl Partition {
 
         match move_aside_files(directory.disk(), &dir, &to).await {
             Ok(()) => {}
-            Err(error) if milena_log::is_no_space(&error) => tracing::warn!(
-                partition = %self.name,
-                %error,
-                "the records that were set aside stay in the log's directory, and are deleted with it"
-            ),
+            Err(error) if milena_log::is_no_space(&error) => {
+                tracing::warn!(
+                    partition = %self.name,
+                    %error,
+                    "the records that were set aside stay in the log's directory, and can be deleted with it"
+                );
+                directory.note_rescue(dir);
+            }
             Err(error) => directory.fail(&format!("{dir}: {error}")),
         }
         directory.note_rescue(to);
     }
 
-    fn report_set_aside(&self, offsets: Range<Offset>) {
+    fn report_set_aside(&self, offsets: Range<Offset>, has_committed: bool) {
+        sometimes!("a follower set committed records aside", has_committed);
+        sometimes!(
+            "a sidelined leader set uncommitted records aside",
+            !has_committed
+        );
+
         let count = offsets.end.get().abs_diff(offsets.start.get());
         self.services.counters.set_aside_records.inc_by(count);
 
@@ -451,7 +510,7 @@ impl Partition {
                 }
 
                 state.flush.truncated(log_end);
-                state.show(log.view());
+                state.show(log);
                 self.react(state, Event::Truncated { log_end });
 
                 if is_empty {
@@ -508,7 +567,7 @@ impl Partition {
         self.state
             .with(|state| {
                 state.flush.truncated(log_end);
-                state.show_replacement(log.view());
+                state.show_replacement(&log);
                 self.react(state, Event::Truncated { log_end });
             })
             .await;
@@ -572,9 +631,11 @@ impl Partition {
 
         let high_watermark = HighWatermark(response.high_watermark);
         let (is_throttled, was_behind, is_restored) = self
-            .state
-            .with(|state| {
-                state.show(log.view());
+            .change_and_sync(log, |state, log| {
+                // Many answers bring only a high watermark.
+                if received > 0 {
+                    state.show(log);
+                }
                 let before = state.completeness;
                 let reaches_leader = response.high_watermark <= log_end.offset();
                 state.completeness.appended(reaches_leader);
@@ -616,12 +677,10 @@ impl Partition {
             throttle.spend_in_sync(received);
         }
 
-        self.sync_later(log).await;
-
         // A full disk does not stop this step, because a higher log start frees space.
         let is_log_usable = matches!(appended, Ok(()) | Err(AppendError::NoSpace { .. }));
         if is_log_usable && response.log_start > log_start.offset() {
-            self.follow_log_start(log, response.log_start).await;
+            Box::pin(self.follow_log_start(log, response.log_start)).await;
         }
 
         self.release_reserve_for(appended.as_ref().err()).await;
@@ -667,7 +726,7 @@ impl Partition {
         match log.raise_start(to, high_watermark).await {
             Ok(_) => {
                 sometimes!("a follower raised its log start to its leader's");
-                self.state.with(|state| state.show(log.view())).await;
+                self.state.with(|state| state.show(log)).await;
             }
             // the next answer has the same log start, so it is tried again
             Err(error) => {

@@ -79,6 +79,9 @@ impl DiskWatch {
                 symptoms.delay_ms = symptoms.delay_ms.max(calls.delay().as_millis() as u64);
                 symptoms.waited_ms = symptoms.waited_ms.max(calls.waited().as_millis() as u64);
                 symptoms.load += calls.load();
+
+                let longest = calls.longest_wait().as_millis() as u64;
+                symptoms.longest_wait_ms = symptoms.longest_wait_ms.max(Some(longest));
             }
             symptoms
         })

@@ -63,8 +63,8 @@ pub(crate) struct SicknessWatch {
     /// `min.insync.replicas` in the settings that this broker started with.
     min_insync_replicas: usize,
     counters: Arc<PartitionCounters>,
-    /// The count of lone appends at the last heartbeat, and when it was last seen to grow.
-    lone_appends: Shared<(u64, Option<Instant>)>,
+    /// When a heartbeat last found that there had been a lone append.
+    lone_append_at: Shared<Option<Instant>>,
     /// A metadata offset of the controller, and when this broker heard of it.
     awaited: Shared<Option<(i64, Instant)>>,
     /// How often each connection has asked for metadata that was stuck.
@@ -106,7 +106,7 @@ impl SicknessWatch {
                 .try_into()
                 .unwrap_or(1),
             counters: counters.clone(),
-            lone_appends: runtime.shared((0, None)),
+            lone_append_at: runtime.shared(None),
             awaited: runtime.shared(None),
             outdated_answers: runtime.shared(BTreeMap::new()),
         }
@@ -162,10 +162,14 @@ impl SicknessWatch {
         let is_stuck = is_confirmed && self.is_metadata_late();
 
         let before = self.own_sidelined();
-        self.metadata.publish_sickness(verdict.sidelined, is_stuck);
+        let sick = [verdict.sidelined, verdict.restarting].concat();
+        self.metadata.publish_sickness(sick, is_stuck);
         let after = self.own_sidelined();
         if after != before {
             self.record(&after);
+            if before.is_empty() {
+                self.expect_replacements();
+            }
 
             let ids = after
                 .iter()
@@ -280,13 +284,11 @@ impl SicknessWatch {
 
     fn acknowledges_alone(&self) -> bool {
         let now = self.runtime.clock.now();
-        let count = self.counters.lone_appends.get();
-        self.lone_appends.with_now(|(known, grown_at)| {
-            if count > *known {
-                *known = count;
-                *grown_at = Some(now);
+        self.lone_append_at.with_now(|seen_at| {
+            if self.counters.take_lone_append() {
+                *seen_at = Some(now);
             }
-            grown_at.is_some_and(|at| now.since(at) < LONE_APPEND_MEMORY)
+            seen_at.is_some_and(|at| now.since(at) < LONE_APPEND_MEMORY)
         })
     }
 
@@ -296,6 +298,16 @@ impl SicknessWatch {
         };
         let waited = self.runtime.clock.now().since(since);
         self.metadata.offset().get() < offset && waited >= METADATA_DELAY_MAX
+    }
+
+    /// Prepares all partitions, including those that have just got another leader. The controller
+    /// does not wait for claims if it has not heard of any append with `acks=1` yet.
+    fn expect_replacements(&self) {
+        for hosted in self.metadata.snapshot_now().hosted.values() {
+            if let Hosted::Online(partition) = hosted {
+                partition.expect_replacement();
+            }
+        }
     }
 
     /// The partitions that this broker leads, and that another one could take over. Each is prepared
@@ -314,6 +326,7 @@ impl SicknessWatch {
                     topic: partition.id.topic_id.0,
                     partition: partition.id.partition.get(),
                     epoch: standing.leader_epoch.get(),
+                    is_replicated: !partition.has_appended_alone(),
                 });
             }
         }

@@ -2,10 +2,11 @@
 //! a suspicion, which ends as soon as records arrive. The leader may have none to send, above all
 //! after it has lost its leaderships, so a probe asks it for as many bytes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join;
 use milena_rpc::{RpcClient, RpcConfig, Traffic};
 use milena_runtime::{Lane, Runtime, Shared};
 use milena_types::NodeId;
@@ -29,8 +30,8 @@ pub(crate) struct PeerProbes {
     runtime: Runtime,
     config: Arc<BrokerConfig>,
     metadata: MetadataView,
-    /// Whether each counts as unreachable by now. Each has a task.
-    suspects: Shared<BTreeMap<NodeId, bool>>,
+    /// For each suspect, the brokers that its task has found to be unreachable by now.
+    suspects: Shared<BTreeMap<NodeId, Vec<NodeId>>>,
     traffic: Shared<BTreeMap<NodeId, Shared<Traffic>>>,
 }
 
@@ -62,7 +63,7 @@ impl PeerProbes {
             return;
         };
 
-        let add = |suspects: &mut BTreeMap<NodeId, bool>| {
+        let add = |suspects: &mut BTreeMap<NodeId, Vec<NodeId>>| {
             let is_new = !suspects.contains_key(&peer);
             suspects.entry(peer).or_default();
             is_new
@@ -74,37 +75,66 @@ impl PeerProbes {
     }
 
     pub(super) fn unreachable(&self) -> Vec<i32> {
+        let mut unreachable = BTreeSet::new();
         self.suspects.with_now(|suspects| {
-            let confirmed = suspects.iter().filter(|(_, is_confirmed)| **is_confirmed);
-            confirmed.map(|(peer, _)| peer.get()).collect()
-        })
+            unreachable.extend(suspects.values().flatten().map(|peer| peer.get()));
+        });
+        Vec::from_iter(unreachable)
     }
 
     async fn probe(self, peer: NodeId, sick_time: Duration) {
         // At least two attempts must fail, so one pause of this process blames nobody.
         let timeout = sick_time / 2;
         let mut failing_for = Duration::ZERO;
-        let traffic = self.traffic(peer);
+        let mut third = self.third_broker(peer);
 
         while self.metadata.snapshot().await.image.is_active(peer) {
             let began = self.runtime.clock.now();
-            let before = traffic.with(|traffic| traffic.response_bytes).await;
-            let answer = self.runtime.timeout(timeout, self.reaches(peer)).await;
-
-            // On a link that is full of records, the probe may wait behind them.
-            let fetched = traffic.with(|traffic| traffic.response_bytes).await - before;
-            if answer == Ok(true) || fetched >= PROOF_BYTES {
+            let ask_third = async {
+                match third {
+                    Some(third) if !failing_for.is_zero() => self.answers(third, timeout).await,
+                    _ => false,
+                }
+            };
+            let (peer_answers, third_answers) = join(self.answers(peer, timeout), ask_third).await;
+            if peer_answers {
                 break;
+            }
+            if third_answers {
+                third = None;
             }
 
             failing_for += self.runtime.clock.now().since(began).min(timeout) + RETRY_DELAY;
             if failing_for >= sick_time {
-                self.suspects.with(|all| all.insert(peer, true)).await;
+                let unreachable = Vec::from_iter(third.into_iter().chain([peer]));
+                self.suspects
+                    .with(|all| all.insert(peer, unreachable))
+                    .await;
             }
             self.runtime.sleep(RETRY_DELAY).await;
         }
 
         self.suspects.with(|all| all.remove(&peer)).await;
+    }
+
+    /// Another broker to try if `peer` does not answer. If this broker is cut off but follows only
+    /// one leader, a single broken link would make the controller blame that healthy leader.
+    fn third_broker(&self, peer: NodeId) -> Option<NodeId> {
+        let snapshot = self.metadata.snapshot_now();
+        let own = self.config.server.node_id;
+        let mut brokers = snapshot.image.brokers().map(|broker| broker.id);
+        brokers.find(|id| *id != own && *id != peer && snapshot.image.is_active(*id))
+    }
+
+    /// Whether `peer` answers a probe within `timeout`, or sends as many bytes of records meanwhile.
+    async fn answers(&self, peer: NodeId, timeout: Duration) -> bool {
+        let traffic = self.traffic(peer);
+        let before = traffic.with(|traffic| traffic.response_bytes).await;
+        let answer = self.runtime.timeout(timeout, self.reaches(peer)).await;
+
+        // On a link that is full of records, the probe may wait behind them.
+        let fetched = traffic.with(|traffic| traffic.response_bytes).await - before;
+        answer == Ok(true) || fetched >= PROOF_BYTES
     }
 
     /// Whether `peer` accepts a connection, lets this broker log in, and answers a large request.

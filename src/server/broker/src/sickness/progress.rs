@@ -83,6 +83,12 @@ impl Progress {
         waits.sum::<Duration>() + self.stalled
     }
 
+    /// The longest remembered wait that has ended.
+    pub(super) fn longest_wait(&self) -> Duration {
+        let waits = self.entries.iter().map(|entry| entry.reading.longest_wait);
+        waits.max().unwrap_or_default()
+    }
+
     /// The highest remembered load, in bytes per second.
     pub(super) fn load(&self) -> u64 {
         self.entries

@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use milena_log::{Committer, DeletionQueue, Log, Reserve};
+use milena_log::{Committer, Log, RecoveryPoints, Reserve};
 use milena_machine::React;
 use milena_probe::{always, buggify, sometimes};
 use milena_quorum::{
@@ -62,8 +62,7 @@ pub(crate) struct Driver {
     pub(crate) incoming: mpsc::Receiver<Incoming>,
     pub(crate) published: Arc<Published>,
     pub(crate) disk: Arc<dyn Disk>,
-    /// Deletes dropped segments.
-    pub(crate) trash: DeletionQueue,
+    pub(crate) points: RecoveryPoints,
     pub(crate) snapshots: Snapshots,
     pub(crate) uncommitted: Uncommitted,
     /// When the leader of a recovered quorum next looks for another one.

@@ -138,6 +138,10 @@ impl Driver {
             .change(|state| state.snapshot_due = false)
             .await;
 
+        // A start reads the log from here on, once the stored recovery point has come this far.
+        self.log.save_resume_point().await;
+
+        let points = self.points.clone();
         let disk = self.disk.clone();
         let inbox = self.inbox.clone();
         let task = async move {
@@ -154,6 +158,11 @@ impl Driver {
             if written.is_err() {
                 // If the unfinished file cannot be removed now, the next start removes it.
                 let _ = snapshot::files::remove(&disk, &[names::partial(id, "taken")]).await;
+            } else if let Err(error) = points.flush().await {
+                tracing::warn!(
+                    %error,
+                    "the recovery point could not be stored, so a start reads more of the metadata log"
+                );
             }
 
             inbox.report(|reports| reports.taken = Some((id, written)));
@@ -234,7 +243,7 @@ impl Driver {
                 let what = "dropping old segments";
                 return Err(MetaLogError::log(&self.directory, what, &error));
             }
-            self.trash.remove_due().await;
+            self.points.deletion_queue().remove_due().await;
         }
 
         // Of the voter sets below the log start, only the newest is still in force there.

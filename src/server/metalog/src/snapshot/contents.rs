@@ -152,6 +152,13 @@ pub(crate) fn decode(id: SnapshotId, mut bytes: Bytes) -> Result<Contents, Strin
     })
 }
 
+/// [`Contents::newest`] of the snapshot that begins with `bytes`, if they hold an intact header.
+pub(super) fn decode_time(mut bytes: Bytes) -> Option<Timestamp> {
+    let mut newest = None;
+    read_frame(&next_batch(&mut bytes).ok()?, &mut newest).ok()?;
+    newest
+}
+
 /// The voter set and the `kraft.version` in the control batches of a snapshot.
 #[derive(Default)]
 pub(super) struct VoterRecords {

@@ -10,10 +10,12 @@ use milena_runtime::{Disk, EntryKind, Open, io};
 
 use super::policy::StoredSnapshot;
 use crate::names;
-use crate::snapshot::contents::{Contents, decode, encode};
+use crate::snapshot::contents::{Contents, decode, decode_time, encode};
 
 /// The maximum size of a snapshot, because its contents are held in memory.
 const SNAPSHOT_BYTES_MAX: u64 = 2 << 30;
+/// Enough for the first batch of a snapshot, with dozens of voters.
+const HEADER_BYTES: usize = 8 << 10;
 
 /// The snapshots in the metadata log's directory, oldest first, without the bootstrap checkpoint;
 /// and the paths of unfinished ones.
@@ -63,6 +65,17 @@ pub(crate) async fn read(
         newest: contents.newest,
     };
     Ok(Ok((snapshot, contents)))
+}
+
+/// Describes the snapshot `id` by its header, without checking the rest. `None` if that fails.
+pub(crate) async fn describe(
+    disk: &Arc<dyn Disk>,
+    id: SnapshotId,
+) -> io::Result<Option<StoredSnapshot>> {
+    let Some((header, bytes)) = read_chunk(disk, id, 0, HEADER_BYTES).await? else {
+        return Ok(None);
+    };
+    Ok(decode_time(header).map(|newest| StoredSnapshot { id, bytes, newest }))
 }
 
 /// Writes `contents` durably as the snapshot `id`. The inner error says why they cannot be encoded.

@@ -1,4 +1,5 @@
 //! What a produce costs from the socket to the disk and back, and what it waits for.
+#![allow(clippy::disallowed_macros, reason = "a test prints what it measured")]
 
 use std::time::Duration;
 
@@ -39,6 +40,7 @@ async fn assert_cost(node: &Session, partitions: i32, limit: Cost) {
         allocations: allocations[REQUESTS / 2],
         locks: locks[REQUESTS / 2],
     };
+    println!("{cost:?}");
     assert!(cost.allocations > 0 && cost.locks > 0, "nothing is counted");
     assert!(
         cost.allocations <= limit.allocations && cost.locks <= limit.locks,
@@ -52,7 +54,7 @@ fn a_record_takes_few_allocations_and_locks() {
         node.create("t", 1).await;
         let limit = Cost {
             allocations: 60,
-            locks: 44,
+            locks: 24,
         };
         assert_cost(&node, 1, limit).await;
     });
@@ -63,8 +65,8 @@ fn ten_batches_take_few_allocations_and_locks() {
     simulate(1, |node| async move {
         node.create("t", 10).await;
         let limit = Cost {
-            allocations: 190,
-            locks: 205,
+            allocations: 158,
+            locks: 114,
         };
         assert_cost(&node, 10, limit).await;
     });
@@ -76,8 +78,8 @@ fn a_replicated_record_takes_few_allocations_and_locks() {
         leader.create_replicated("t").await;
         leader.settle().await;
         let limit = Cost {
-            allocations: 265,
-            locks: 185,
+            allocations: 248,
+            locks: 131,
         };
         assert_cost(&leader, 1, limit).await;
     });

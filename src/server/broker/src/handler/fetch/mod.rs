@@ -28,9 +28,10 @@ use crate::fetch::session_partitions::{NamedTopic, PartitionFetch, SessionPartit
 use crate::fetch::sessions::SessionUse;
 use crate::fetch::waiters::Kind;
 use crate::handler::{leader_hints, undecodable};
+use crate::partition::Partition;
 use crate::partition::traffic::Count;
 use crate::quotas::Account;
-use crate::snapshot::{Found, Snapshot};
+use crate::snapshot::Snapshot;
 use crate::work_budget::WorkBudget;
 use consumer::{Consumer, Sources};
 use follower::Follower;
@@ -241,7 +242,7 @@ async fn respond(
         Client::Consumer(_) => Count::BytesOut,
         Client::Follower(_) => Count::ReplicationBytesOut,
     };
-    for (traffic, bytes) in &results.bytes_by_topic {
+    for (traffic, bytes) in &results.bytes_by_partition {
         traffic.add(bytes_out, *bytes as u64);
     }
 
@@ -255,7 +256,7 @@ async fn respond(
 
         // any client can claim to be a follower, but a real one fetches only partitions on this
         // node
-        let snapshot = broker.snapshot().await;
+        let snapshot = broker.metadata.snapshot_of_core().await;
         let hosted = snapshot.hosted.len() + snapshot.opening.len();
         let is_follower = matches!(fetch.client, Client::Follower(_))
             && fetch.partitions.len() <= hosted
@@ -309,14 +310,14 @@ fn is_enough(results: &FetchResults, fetch: &Fetch, remote: &RemoteFetch) -> boo
 /// Reads the due partitions once, at the cost of the consumer's request time.
 async fn read(broker: &Broker, fetch: &mut Fetch, remote: &mut RemoteFetch) -> FetchResults {
     match fetch.account.clone() {
-        Some(account) => account.timed(read_due(broker, fetch, remote)).await,
+        Some(account) => Box::pin(account.timed(read_due(broker, fetch, remote))).await,
         None => read_due(broker, fetch, remote).await,
     }
 }
 
 async fn read_due(broker: &Broker, fetch: &mut Fetch, remote: &mut RemoteFetch) -> FetchResults {
     remote.start_results();
-    let snapshot = broker.snapshot().await;
+    let snapshot = broker.metadata.snapshot_of_core().await;
 
     // a fetch that has waited gets no records that were written after its permission was revoked
     let access = fetch.access.under(snapshot.image.acls());
@@ -362,14 +363,14 @@ async fn read_due(broker: &Broker, fetch: &mut Fetch, remote: &mut RemoteFetch) 
         let found = match (topic, &entry.known_name) {
             (Ok(topic), _) => {
                 fetch.partitions.note_name(number, &topic.name);
-                snapshot.partition_of(topic, index)
+                snapshot.online(topic, index)
             }
             (Err(ErrorCode::UnknownTopicId), Some(name)) => {
                 Err(deleted_topic_error(&snapshot, topic_access, name, index))
             }
             (Err(code), _) => Err(code),
         };
-        if let Ok((partition, _)) = &found {
+        if let Ok(partition) = found {
             let session = &mut fetch.partitions;
             session.watch(
                 &broker.runtime,
@@ -436,13 +437,13 @@ fn deleted_topic_error(
 async fn read_partition(
     sources: Sources<'_>,
     fetch: &Fetch,
-    found: Result<Found, ErrorCode>,
+    found: Result<&Arc<Partition>, ErrorCode>,
     params: &PartitionFetch,
     limit: ReadLimit,
     results: &mut FetchResults,
 ) -> PartitionRead {
     let partition = match found {
-        Ok((partition, _)) => partition,
+        Ok(partition) => partition,
         Err(code) => return results.reject(params, code),
     };
 
@@ -450,12 +451,12 @@ async fn read_partition(
     let read = match &fetch.client {
         Client::Follower(follower) => {
             follower
-                .read(sources.image, &partition, params, limit, results)
+                .read(sources.image, partition, params, limit, results)
                 .await
         }
         Client::Consumer(consumer) => {
             consumer
-                .read(sources, &partition, params, limit, results)
+                .read(sources, partition, params, limit, results)
                 .await
         }
     };

@@ -40,8 +40,8 @@ pub(super) struct FetchResults {
     pub files: Vec<FileRange>,
     /// The size of the records, in files or in memory.
     pub bytes: usize,
-    /// The same by topic. They count once the response is sent.
-    pub bytes_by_topic: Vec<(Arc<Traffic>, usize)>,
+    /// The same by partition. They count once the response is sent.
+    pub bytes_by_partition: Vec<(Arc<Traffic>, usize)>,
     /// The number of partitions with an error.
     pub errors: usize,
     /// How many of them could not be read from the object store. They do not end a wait: the
@@ -71,12 +71,10 @@ impl FetchResults {
         }
     }
 
-    /// Notes that `bytes` of the records belong to the topic with the counts `traffic`.
+    /// Notes that `bytes` of the records belong to the partition with the counts `traffic`.
     pub(super) fn note_bytes(&mut self, traffic: &Arc<Traffic>, bytes: usize) {
-        match self.bytes_by_topic.last_mut() {
-            Some((last, sum)) if Arc::ptr_eq(last, traffic) => *sum += bytes,
-            _ if bytes > 0 => self.bytes_by_topic.push((traffic.clone(), bytes)),
-            _ => {}
+        if bytes > 0 {
+            self.bytes_by_partition.push((traffic.clone(), bytes));
         }
     }
 

@@ -97,13 +97,13 @@ pub async fn handle(
     }
 
     let appended_at = broker.runtime.clock.now();
-    let broker = broker.clone();
+    let metadata = broker.metadata_of_core.here().clone();
     let ticket = request.ticket();
-    let connection = request.connection.clone();
+    let connection = request.connection;
     Box::pin(async move {
-        await_acknowledgements(&broker, pending, appended_at, timeout, &mut response).await;
+        await_acknowledgements(pending, appended_at, timeout, &mut response).await;
         if leader_hints::are_needed(&response) {
-            let snapshot = broker.snapshot().await;
+            let snapshot = metadata.0.snapshot().await;
             leader_hints::of_produce(
                 &snapshot,
                 &connection.listener,
@@ -127,7 +127,7 @@ async fn append_all(
     let version = request.version;
     let client_id = request.client_id.as_deref();
     let acks = Acks::try_from(produce.acks);
-    let snapshot = broker.snapshot().await;
+    let snapshot = broker.metadata.snapshot_of_core().await;
     let has_transaction = produce.transactional_id.is_some();
     let mut verified = if has_transaction {
         // Boxed, so that the future of every other produce is small.
@@ -251,7 +251,8 @@ async fn validate(
     budget: &mut WorkBudget,
 ) -> Result<Validated, Refused> {
     let topic = topic?;
-    let (partition, settings) = snapshot.partition_of(topic, data.index)?;
+    let partition = snapshot.online(topic, data.index)?;
+    let settings = snapshot.settings_of(topic);
     let records = records_of(data)?;
     let rules = settings.produce_rules(broker.runtime.clock.wall(), request.version >= ZSTD_SINCE);
 
@@ -273,20 +274,20 @@ async fn validate(
 
         broker
             .schemas
-            .check(topic.name.as_str(), &settings, &batches)
+            .check(topic.name.as_str(), settings, &batches)
             .await?;
         Ok::<_, Refused>(batches)
     };
 
     match checked.await {
         Ok(batches) => Ok(Validated {
-            partition,
+            partition: partition.clone(),
             batches,
             bytes,
             acks,
             verification,
         }),
-        Err(refused) => Err(note_refusal(&partition, refused, bytes).await),
+        Err(refused) => Err(note_refusal(partition, refused, bytes).await),
     }
 }
 
@@ -320,7 +321,6 @@ fn unacknowledged(response: &ProduceResponse) -> Reply {
 /// The `timeout` is for other replicas. Kafka needs none with acks=1 or a single replica, so clients
 /// may send 0. In these cases, a timeout that passes while this broker syncs begins again afterwards.
 async fn await_acknowledgements(
-    broker: &Broker,
     mut pending: Vec<Pending>,
     appended_at: Instant,
     timeout: Duration,
@@ -335,7 +335,7 @@ async fn await_acknowledgements(
     {
         let mut result = partition.until_acknowledged(wait, deadline).await;
 
-        let is_late = result.is_err() && broker.runtime.clock.now() >= deadline;
+        let is_late = result.is_err() && partition.runtime.clock.now() >= deadline;
         if is_late && (wait.acks == Acks::Leader || partition.is_only_in_sync_replica()) {
             let own_sync = AckWait {
                 acks: Acks::Leader,
@@ -345,7 +345,7 @@ async fn await_acknowledgements(
             if partition.acknowledgement(own_sync).await == Acknowledgement::Wait
                 && partition.until_acknowledged(own_sync, latest).await.is_ok()
             {
-                deadline = broker.runtime.clock.now().after(timeout);
+                deadline = partition.runtime.clock.now().after(timeout);
             }
             result = partition.until_acknowledged(wait, deadline).await;
         }

@@ -134,6 +134,11 @@ pub(super) async fn verify(
                     verification,
                 }),
                 Err(code) => {
+                    if code == ErrorCode::InvalidProducerEpoch {
+                        broker
+                            .recorder
+                            .record_fenced_producer(transactional_id, &batch);
+                    }
                     verified.insert(place, Err(code.into()));
                 }
             }
