@@ -71,7 +71,7 @@ enum Action {
     },
     /// List the faults so far, and when nodes went down and came back
     History,
-    /// Show the records that were lost, doubled or reordered, with causes and cures
+    /// Show the records that were lost, duplicated or reordered, with causes and fixes
     Report {
         /// Only for this topic.
         #[arg(long)]
@@ -130,7 +130,7 @@ fn is_clean(report: &Value) -> bool {
     for finding in findings {
         let [cause, what, why, cure] =
             ["cause", "what", "why", "cure"].map(|key| text(&finding[key]));
-        eprintln!("{cause}: {what}\n  why:  {why}\n  cure: {cure}");
+        eprintln!("{cause}: {what}\n  why:  {why}\n  fix:  {cure}");
     }
     for gap in gaps {
         eprintln!("not judged: {}", text(gap));

@@ -26,7 +26,7 @@ Examples:
   milena-sim test --input orders=orders.jsonl --promise exactly-once,order -- java -jar app.jar
   milena-sim test --input orders --query 'cat {dir}/sent' -- ./mailer -b {bootstrap} -o {dir}/sent";
 
-/// Run your Kafka application under faults, and find what it loses, doubles or reorders
+/// Run your Kafka application under faults, and find what it loses, duplicates or reorders
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(super) struct Test {

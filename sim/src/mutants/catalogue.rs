@@ -14,7 +14,7 @@ use super::site::Site;
 use crate::campaign::cpu_time;
 use crate::museum::copy::run;
 
-const RECORDINGS: &str = "tests/twin";
+const RECORDINGS: &str = "tests/proofs/twin";
 const SCENARIOS: [&str; 3] = [
     "scenarios/cluster",
     "scenarios/durability",
@@ -106,11 +106,13 @@ pub(super) fn list(
     }
 
     let milena = format!("MILENA={}/milena", binaries.display());
-    let mut twin = Command::new("bash");
-    twin.args(["run", "replay", "--list"])
+    let replay = Vec::from_iter("PYTHONPATH=../.. python3 -B -m proofs.twin replay".split(' '));
+    let mut twin = Command::new("env");
+    twin.args(&replay)
+        .arg("--list")
         .current_dir(tree.join(RECORDINGS));
     for theme in run(&mut twin, "listing the recordings")?.lines() {
-        let words = ["env", &milena, "bash", "run", "replay", "--theme"];
+        let words = [&["env", milena.as_str()], &replay[..], &["--theme"]].concat();
         tests.push(Test::new(RECORDINGS, &words, theme));
     }
 

@@ -181,7 +181,7 @@ fn a_mutant_counts_for_the_first_stage_whose_test_fails_twice() {
         test("sim", "wide", &ids[..3], "false"),
         test("sim", "unsteady", &ids[3..4], "! mkdir failed-once"),
         test("sim", "broken", &["*".to_owned()], "false"),
-        test("tests/twin", "recorded", &ids[..2], "false"),
+        test("tests/proofs/twin", "recorded", &ids[..2], "false"),
         test("src/rules/example", "own", &ids[..1], "false"),
     ];
 

@@ -7,6 +7,9 @@ use std::path::Path;
 use milena_sim::plan::Plan;
 use milena_sim::run::{How, execute};
 
+/// All plans together take minutes, so a test runs one of this many parts.
+const PARTS: usize = 16;
+
 #[test]
 fn plans_that_once_failed_pass() {
     run_saved_plans(0, |plan| plan);
@@ -14,22 +17,22 @@ fn plans_that_once_failed_pass() {
 
 #[test]
 fn plans_that_once_failed_pass_with_the_journal() {
-    run_saved_plans(4, Plan::with_journal);
+    run_saved_plans(PARTS / 2, Plan::with_journal);
 }
 
-/// All plans together take minutes, so a test runs an eighth; in the check, another at each commit.
-/// With a different `shift`, the two tests together run a quarter.
+/// `FOUND_PLANS_PART` chooses the part, and the check sets it to the number of commits. With a
+/// different `shift`, the two tests run different parts.
 fn run_saved_plans(shift: usize, change: fn(Plan) -> Plan) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/found");
     let entries = fs::read_dir(&folder).expect("the folder of plans");
     let mut files: Vec<_> = entries.map(|entry| entry.unwrap().path()).collect();
     files.sort();
 
-    let eighth = std::env::var("FOUND_PLANS_EIGHTH").unwrap_or_else(|_| "0".to_owned());
-    if eighth != "all" {
-        let eighth: usize = eighth.parse().expect("a number from 0 to 7, or `all`");
-        let first = (eighth + shift) % 8;
-        files = files.into_iter().skip(first).step_by(8).collect();
+    let part = std::env::var("FOUND_PLANS_PART").unwrap_or_else(|_| "0".to_owned());
+    if part != "all" {
+        let part: usize = part.parse().expect("a number, or `all`");
+        let first = (part + shift) % PARTS;
+        files = files.into_iter().skip(first).step_by(PARTS).collect();
     }
     assert!(!files.is_empty(), "no plan in {}", folder.display());
 

@@ -65,8 +65,6 @@ fn an_acknowledgement_leads_back_to_the_send() {
     for knobs in &mut plan.knobs {
         // Only brokers with a queue allow so short a session.
         *knobs = std::mem::take(knobs).without("group.share.session.timeout.ms");
-        // An append to a tail has no write of its own, and only a journal allows tails.
-        *knobs = std::mem::take(knobs).with("milena.log.journal.enable", "false");
     }
     let (_, view) = recorded(plan);
 

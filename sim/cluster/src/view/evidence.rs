@@ -163,7 +163,7 @@ impl View {
 
         match moment.kind.as_str() {
             // A follower writes what a reply has brought.
-            "write" => {
+            "write" | "appended" => {
                 let mut causes = self.why(index).into_iter();
                 let frame = causes.find(|cause| self.moments[*cause].layer == Layer::Wire)?;
                 is_request(&self.moments[frame]).then_some(frame)

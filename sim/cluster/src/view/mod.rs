@@ -17,6 +17,7 @@ mod read;
 mod record;
 mod replica;
 mod step;
+mod tails;
 mod text;
 
 use std::sync::Arc;

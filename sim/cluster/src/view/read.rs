@@ -11,6 +11,7 @@ use milena_world::{Data, Event};
 
 use super::frames::Frames;
 use super::layer::{Layer, layer_of};
+use super::tails::Tails;
 use super::{Moment, replica};
 use crate::cluster::journal::{entries_at, segment_path};
 use crate::plan::Machine;
@@ -24,6 +25,7 @@ pub(super) fn read(events: &[Event]) -> Vec<Moment> {
 
     // the writes of each file since its last sync, by node and path
     let mut written = Files::new();
+    let mut tails = Tails::default();
     let mut sends = BTreeMap::new();
     for (index, event) in events.iter().enumerate() {
         let mut moment = plain(event);
@@ -38,6 +40,7 @@ pub(super) fn read(events: &[Event]) -> Vec<Moment> {
             _ => {}
         }
 
+        tails.follow(index, event, &mut moment);
         moment.causes.retain(|cause| *cause < index);
         moments.push(moment);
     }

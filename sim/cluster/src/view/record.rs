@@ -86,9 +86,11 @@ impl View {
 }
 
 impl Moment {
-    /// Whether a node writes this place to its log.
+    /// Whether a node writes this place to its log. An append has offsets if it stays in memory.
     pub(super) fn writes(&self, partition: &str, offset: i64) -> bool {
         let covers = |(first, last): (i64, i64)| (first..=last).contains(&offset);
-        self.kind == "write" && self.subject == partition && self.offsets.is_some_and(covers)
+        matches!(self.kind.as_str(), "write" | "appended")
+            && self.subject == partition
+            && self.offsets.is_some_and(covers)
     }
 }

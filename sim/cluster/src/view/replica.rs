@@ -80,7 +80,7 @@ fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
 }
 
 /// The first number after `name`, inside any newtypes.
-fn number_in(text: &str, name: &str) -> Option<i64> {
+pub(super) fn number_in(text: &str, name: &str) -> Option<i64> {
     let (_, rest) = text.split_once(name)?;
     let from = rest.find(|c: char| c.is_ascii_digit() || c == '-')?;
     let digits = &rest[from..];

@@ -114,7 +114,7 @@ impl Timeline {
         let broken = finding.map(|finding| Explanation {
             promise: "The results under faults are those of the quiet run",
             message: format!(
-                "{}\nwhy:      {}\ncure:     {}",
+                "{}\nwhy:      {}\nfix:      {}",
                 finding.what,
                 finding.cause.why(),
                 finding.cure

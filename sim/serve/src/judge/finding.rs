@@ -119,7 +119,7 @@ impl fmt::Display for Finding {
         for step in &self.steps {
             writeln!(f, "{:9.3}s  {}", step.at.as_secs_f64(), step.text)?;
         }
-        write!(f, "\nwhy:   {}\ncure:  {}", self.cause.why(), self.cure)
+        write!(f, "\nwhy:   {}\nfix:   {}", self.cause.why(), self.cure)
     }
 }
 

@@ -123,7 +123,7 @@ impl FromStr for SchemaOption {
 pub enum Promise {
     /// No result is missing.
     AtLeastOnce,
-    /// No result is doubled or new.
+    /// No result is duplicated or new.
     ExactlyOnce,
     /// The results of each key keep their order.
     Order,

@@ -53,7 +53,10 @@ impl Round {
         self.write_ledger(&baseline, &baseline.look)?;
         let mut warnings = self.warnings(&baseline);
         if let Some(item) = first_double(&baseline) {
-            let what = format!("{item} is doubled in {} even without a fault", item.source);
+            let what = format!(
+                "{item} is duplicated in {} even without a fault",
+                item.source
+            );
             if self.options().promises.contains(&Promise::ExactlyOnce) {
                 return Err(format!(
                     "{what}; if that is meant, exactly-once needs results that differ"

@@ -293,7 +293,7 @@ impl Difference {
         let pair = self.reordered.iter().find(|[earlier, _]| earlier == item);
         let mut text = match (breach, pair) {
             (Breach::Missing, _) => format!("{item} is missing from {source}"),
-            (Breach::Doubled, _) => format!("{item} is doubled in {source}"),
+            (Breach::Doubled, _) => format!("{item} is duplicated in {source}"),
             (Breach::Reordered, Some([_, later])) => {
                 format!("{item} is behind the later {later} in {source}")
             }

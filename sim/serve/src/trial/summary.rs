@@ -65,7 +65,7 @@ pub(super) fn coverage(
         .sum();
     if doubled > 0 {
         lines.push(format!(
-            "doubled:      {} in {}; only --promise exactly-once forbids that",
+            "duplicated:   {} in {}; only --promise exactly-once forbids that",
             counted(doubled, "result"),
             counted(doubling.count(), "round")
         ));

@@ -3,17 +3,18 @@
 
 use std::any::Any;
 use std::fmt;
-use std::future::Future;
+use std::future::{Future, poll_fn};
 use std::io;
 use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
 use milena_runtime::{
-    BoxFuture, Disk, DiskWork, Entry, File, MeteredCall, Open, Space, Storage, UNCACHED_BLOCK,
+    BoxFuture, Disk, DiskWork, Entry, File, FileWrite, MeteredCall, Open, Space, Storage,
+    UNCACHED_BLOCK,
 };
 use milena_types::Instant;
 
@@ -584,6 +585,7 @@ impl SimDisk {
             ino,
             path: path.to_owned(),
             is_writable,
+            deferred: Mutex::default(),
             _descriptor: descriptor,
         }))
     }
@@ -657,6 +659,8 @@ impl Disk for SimDisk {
         Box::pin(async move {
             let targets: Vec<Option<&SimFile>> =
                 files.iter().map(|file| self.own_file(&**file)).collect();
+            let written = write_deferred(&targets).await;
+
             let inos: Vec<u8> = targets
                 .iter()
                 .flatten()
@@ -695,9 +699,13 @@ impl Disk for SimDisk {
                 }
                 (Ok(results), number)
             });
-            synced
+            let synced = synced
                 .await
-                .unwrap_or_else(|_| files.iter().map(|_| Err(errno(EIO))).collect())
+                .unwrap_or_else(|_| files.iter().map(|_| Err(errno(EIO))).collect());
+            let results = written.into_iter().zip(synced);
+            results
+                .map(|(written, synced)| written.and(synced))
+                .collect()
         })
     }
 
@@ -727,7 +735,41 @@ pub(crate) struct SimFile {
     ino: Ino,
     path: String,
     is_writable: bool,
+    /// The write that the next sync of this handle makes, as on a real machine.
+    deferred: Mutex<Option<FileWrite>>,
     _descriptor: Descriptor,
+}
+
+/// Makes the deferred writes of `files` side by side. Returns one result for each file.
+async fn write_deferred(files: &[Option<&SimFile>]) -> Vec<io::Result<()>> {
+    let mut results = Vec::new();
+    let mut running = Vec::new();
+    for (index, file) in files.iter().enumerate() {
+        results.push(Ok(()));
+        if let Some(file) = file
+            && let Some(write) = file.deferred.lock().expect("no holder panics").take()
+        {
+            let bytes = Bytes::from(write.pieces.concat());
+            running.push((
+                index,
+                Box::pin(async move { file.write_at(write.offset, &[bytes]).await }),
+            ));
+        }
+    }
+
+    poll_fn(|cx| {
+        running.retain_mut(|(index, write)| {
+            let polled = write.as_mut().poll(cx);
+            polled.map(|result| results[*index] = result).is_pending()
+        });
+        if running.is_empty() {
+            Poll::Ready(())
+        } else {
+            Poll::Pending
+        }
+    })
+    .await;
+    results
 }
 
 impl fmt::Debug for SimFile {
@@ -936,23 +978,22 @@ impl File for SimFile {
         }))
     }
 
-    /// The device gets the bytes at once. They stay in its cache, so a power loss still tears them.
-    fn write_uncached_at<'a>(
-        &'a self,
-        offset: u64,
-        pieces: &'a [Bytes],
-    ) -> BoxFuture<'a, io::Result<()>> {
-        let len: u64 = pieces.iter().map(|piece| piece.len() as u64).sum();
+    fn write_with_sync<'a>(&'a self, write: FileWrite) -> BoxFuture<'a, io::Result<()>> {
+        let len: u64 = write.pieces.iter().map(|piece| piece.len() as u64).sum();
+        let is_aligned =
+            write.offset.is_multiple_of(UNCACHED_BLOCK) && len.is_multiple_of(UNCACHED_BLOCK);
         assert!(
-            offset.is_multiple_of(UNCACHED_BLOCK) && len.is_multiple_of(UNCACHED_BLOCK),
+            is_aligned || !write.is_uncached,
             "a write past the cache has whole blocks"
         );
 
-        Box::pin(async move {
-            self.write_at(offset, &[pieces.concat().into()]).await?;
-            self.start_write_back(offset..offset + len);
-            Ok(())
-        })
+        let earlier = self
+            .deferred
+            .lock()
+            .expect("no holder panics")
+            .replace(write);
+        assert!(earlier.is_none(), "a sync follows each such write");
+        Box::pin(async { Ok(()) })
     }
 
     fn reserve<'a>(&'a self, range: Range<u64>) -> BoxFuture<'a, io::Result<()>> {
@@ -1003,13 +1044,6 @@ impl File for SimFile {
             });
             Ok(len)
         })
-    }
-
-    fn start_write_back(&self, range: Range<u64>) {
-        if let Ok(volume) = self.access.port.world.lock().volume(&self.access) {
-            let bytes = volume.clean_pages(self.ino, range);
-            volume.submit(now_ns(), Request::Write(bytes));
-        }
     }
 
     fn fd(&self) -> Option<BorrowedFd<'_>> {

@@ -45,12 +45,17 @@ fn a_dirty_page_is_paid_for_once_by_whatever_writes_it() {
         assert_eq!(rig.ms(rig.sync(1)).await, 10);
         assert_eq!(rig.ms(rig.sync(0)).await, 15);
 
-        // Write-back delays other files, and makes nothing durable.
+        // A write that comes with a sync is paid for by the sync of its own file.
         rig.write(2, 5 * PAGE).await;
-        rig.files[2].start_write_back(0..3 * PAGE);
-        assert_eq!(rig.ms(rig.sync(1)).await, 13);
+        let write = milena_runtime::FileWrite {
+            offset: 0,
+            pieces: vec![vec![1; 3 * PAGE as usize].into()],
+            is_uncached: true,
+        };
+        rig.files[2].write_with_sync(write).await.unwrap();
+        assert_eq!(rig.ms(rig.sync(1)).await, 10);
         assert_eq!(rig.control.durable("2"), Some(Vec::new()));
-        assert_eq!(rig.ms(rig.sync(2)).await, 12);
+        assert_eq!(rig.ms(rig.sync(2)).await, 15);
 
         rig.write(4, 5 * PAGE).await;
         rig.files[4].set_len(1).await.unwrap();
