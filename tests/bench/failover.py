@@ -1,34 +1,27 @@
 """Measures how long a partition accepts no records after its leader is killed or frozen.
 
-    tests/run-python tests/bench/failover.py [target/release/milena] [--kafka] [--rounds 10] [--freeze] [--json]
-    tests/run-python tests/bench/failover.py target/release/milena --pauses 1,3,9 [--prop broker.session.timeout.ms=3000]
-    tests/run-python tests/bench/failover.py [target/release/milena] [--kafka] --controller
-
 There are three nodes, each broker and controller, and a topic with three replicas and min.insync.replicas=2. Each round kills
-the leader's process with SIGKILL (or freezes it with SIGSTOP for --frozen seconds). Then it does what a client does: it asks the
+the leader's process with SIGKILL. Then it does what a client does: it asks the
 other nodes for the leader and produces a record with acks=all, until one is acknowledged. That is the measured time. Then the
 node is restarted, and the next round begins when all three replicas are in sync. Sometimes the killed node is also the active
 controller. --controller kills the active controller, and measures the time until a topic can be created.
 --pauses freezes the leader for each of these numbers of seconds, and measures the time until the next acknowledged record; the
 table also shows how often the partition had a new leader by then.
 
-Both servers run with their defaults, one after the other. Needs only Python's standard library.
+Both servers run with their defaults, one after the other.
 """
 
-import argparse
 import contextlib
-import json
 import os
 import signal
-import statistics
-import sys
 import threading
 import time
 
-from first_ack import METADATA, produce_request
+from first_ack import METADATA, TOPIC
 from harness import waiting
 from harness.servers import running
-from twin.link import Link, errors, request
+from harness.link import Link, errors, produce_request, request
+from paired import compare_servers, numbers, parser
 
 ALREADY_EXISTS = 36
 # a frozen node accepts connections but never responds
@@ -59,7 +52,7 @@ def partition(port):
 
 
 def produce(port):
-    ask(port, produce_request(b"x" * 100))
+    ask(port, produce_request(b"x" * 100, TOPIC))
 
 
 def active_controller(port):
@@ -96,7 +89,7 @@ def measure(cluster, rounds, pause):
         produce(port)
         return leader, port
 
-    for number in range(rounds):
+    for _ in range(rounds):
         leader, port = until("a record with three replicas in sync", settled)
         others = [other for other in ports if other != port]
         awake = threading.Event()
@@ -120,7 +113,6 @@ def measure(cluster, rounds, pause):
             alarm.start()
         now = until("a record after it", again)
         gaps.append((time.monotonic() - began, now != port))
-        print(f"{cluster.name}: round {number + 1} of {rounds}: {gaps[-1][0]:.3f} s", file=sys.stderr)
         if pause:
             alarm.join()
             # start the next round after a heartbeat, which Kafka's brokers send every 2 s
@@ -141,74 +133,36 @@ def measure_controller(cluster, rounds):
             raise NotYet(f"{in_sync} replicas are in sync")
         return active_controller(ports[len(gaps) % 3])
 
-    for number in range(rounds):
+    for _ in range(rounds):
         active = until("an active controller, and three replicas in sync", settled)
         others = [port for node, port in cluster.ports.items() if node != active]
         os.kill(cluster.pid(active), signal.SIGKILL)
         began = time.monotonic()
         until("creating a topic", lambda: make_topic(others[int(time.monotonic() * 1000) % 2], f"made-{len(gaps)}"))
         gaps.append(time.monotonic() - began)
-        print(f"{cluster.name}: round {number + 1} of {rounds}: {gaps[-1]:.3f} s", file=sys.stderr)
         cluster.start(active)
     return gaps
 
 
-def print_pauses(results):
-    """Prints a row for each pause, with two columns for each server."""
-    print("| leader frozen for | " + " | ".join(f"{name}: no records for | new leader in" for name in results) + " |")
-    print("| ---: |" + " ---: | ---: |" * len(results))
-    for pause in next(iter(results.values())):
-        cells = []
-        for rounds in (by_pause[pause] for by_pause in results.values()):
-            cells.append(f"{statistics.median(gap for gap, _ in rounds):.1f} s")
-            cells.append(f"{sum(moved for _, moved in rounds)} of {len(rounds)}")
-        print(f"| {pause:g} s | " + " | ".join(cells) + " |")
+def figures(server, options):
+    with running(server, 3, [] if server == "kafka" else options.prop, "512m") as cluster:
+        if options.controller:
+            for gap in measure_controller(cluster, options.rounds):
+                yield "active controller killed: seconds until a topic is made", gap
+            return
 
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("milena", nargs="?", metavar="BINARY", help="measure this binary")
-    parser.add_argument("--kafka", action="store_true", help="measure Apache Kafka")
-    parser.add_argument("--rounds", type=int, default=10)
-    parser.add_argument("--controller", action="store_true", help="kill the active controller, and create a topic")
-    parser.add_argument("--freeze", action="store_true", help="freeze processes instead of killing them")
-    parser.add_argument("--frozen", type=float, default=15.0, help="seconds that a process stays frozen")
-    parser.add_argument("--pauses", metavar="SECONDS,...", help="freeze the leader for each of these times")
-    parser.add_argument("--prop", action="append", default=[], metavar="KEY=VALUE", help="a setting of Milena's nodes")
-    parser.add_argument("--json", action="store_true", help="print JSON instead of a table")
-    options = parser.parse_args()
-    servers = []
-    if options.milena:
-        servers.append((options.milena, options.prop))
-    if options.kafka:
-        servers.append(("kafka", []))
-    if not servers or options.rounds < 1:
-        parser.error("name at least one server, and one round")
-    results = {}
-    for server, properties in servers:
-        with running(server, 3, properties, "512m") as cluster:
-            if options.controller:
-                results[cluster.name] = measure_controller(cluster, options.rounds)
-            elif options.pauses:
-                pauses = [float(pause) for pause in options.pauses.split(",")]
-                results[cluster.name] = {pause: measure(cluster, options.rounds, pause) for pause in pauses}
-            else:
-                rounds = measure(cluster, options.rounds, options.frozen if options.freeze else 0.0)
-                results[cluster.name] = [gap for gap, _ in rounds]
-    if options.json:
-        print(json.dumps(results, indent=1))
-        return
-    if options.pauses:
-        print_pauses(results)
-        return
-    what = f"leader {'frozen' if options.freeze else 'killed'}: seconds to the next acknowledged record"
-    if options.controller:
-        what = "active controller killed: seconds until a topic is made"
-    print(f"| {what} | median | least | most | rounds |\n|-|-|-|-|-|")
-    for name, gaps in results.items():
-        median, least, most = statistics.median(gaps), min(gaps), max(gaps)
-        print(f"| {name} | **{median:.3f}** | {least:.3f} | {most:.3f} | {len(gaps)} |")
+        for pause in options.pauses:
+            title = f"leader frozen for {pause} s" if pause else "leader killed"
+            rounds = measure(cluster, options.rounds, pause)
+            for gap, _ in rounds:
+                yield f"{title}: seconds to the next acknowledged record", gap
+            yield f"{title}: rounds with a new leader, of {len(rounds)}", sum(moved for _, moved in rounds)
 
 
 if __name__ == "__main__":
-    main()
+    flags = parser(__doc__)
+    flags.add_argument("--rounds", type=int, default=10)
+    flags.add_argument("--controller", action="store_true", help="kill the active controller, and create a topic")
+    flags.add_argument("--pauses", type=numbers, default=[0], metavar="SECONDS,...", help="freeze the leader for each of these times")
+    flags.add_argument("--prop", action="append", default=[], metavar="KEY=VALUE", help="a setting of Milena's nodes")
+    compare_servers(figures, flags.parse_args())

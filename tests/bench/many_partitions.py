@@ -1,6 +1,6 @@
 """Measures one node with many partitions and a limit on its open files.
 
-    tests/run-python tests/bench/many_partitions.py target/release/milena [--case 50000:20000] [--json]
+    tests/run-python tests/bench/many_partitions.py target/release/milena [--case 50000:20000]
 
 Each case creates the partitions, writes a record to each and reads them all. Then it kills the
 node with SIGKILL, starts it again, and measures how soon it serves one partition and all of them.
@@ -10,26 +10,25 @@ time does. Needs Python's standard library, and prlimit of util-linux.
 """
 
 import argparse
-import json
-import struct
 import sys
 import time
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
+from harness.codec import read_batches, record_batch
 from harness.lab import Lab, free_port
+from harness.link import Link, errors, request
+from harness.schema import Message
 from harness.standalone import DefaultNode
 from harness.usage import cpu_seconds, resident_mib
 from harness.waiting import until
 from harness.web import send
+from paired import print_table
 from proofs.growth.messages import create_topics, delete_topics
-from proofs.growth.wire import Link, Reply, Request, array, record_batch, text
 
-PRODUCE, FETCH = 0, 1
 NOT_LEADER_OR_FOLLOWER = 6
-# The bytes of a batch before this position are the broker's: offset, length and leader epoch.
-BATCH_CONTENT = 16
 LIMIT_SECONDS = 600
+TOPIC_SIZE = 1000
 IDLE_SECONDS = 5
 RETRY_SECONDS = 0.005
 
@@ -55,78 +54,42 @@ def is_served(error: int, what: str) -> bool:
     return error == 0
 
 
-class Client:
-    """A connection to the node."""
-
-    def __init__(self, port: int) -> None:
-        self.link = Link(port)
-        self.link.socket.settimeout(LIMIT_SECONDS)
-
-    def call(self, key: int, version: int, body: bytes) -> Reply:
-        self.link.send(Request(key, version, body, error_at=0))
-        return self.link.read()
-
+class Client(Link):
     def create(self, topic: str, partitions: int) -> None:
-        self.link.call(create_topics([topic], partitions))
+        assert not errors(self.exchange(create_topics([topic], partitions)))
 
     def delete(self, topic: str) -> None:
-        self.link.call(delete_topics([topic]))
+        assert not errors(self.exchange(delete_topics([topic])))
 
     def produce(self, topic: str, batches: dict[int, bytes]) -> dict[int, int]:
         """The offsets that the batches got, for the partitions that are served."""
-        partitions = array(
-            struct.pack(">ii", index, len(batch)) + batch
-            for index, batch in batches.items()
-        )
-        header = struct.pack(">hhi", -1, -1, LIMIT_SECONDS * 1000)
-        reader = self.call(PRODUCE, 3, header + array([text(topic) + partitions]))
+        data = {"Name": topic, "PartitionData": [{"Index": index, "Records": batch} for index, batch in batches.items()]}
+        [reply] = self.exchange(request("Produce", 3, Acks=-1, TimeoutMs=LIMIT_SECONDS * 1000, TopicData=[data]))["Responses"]
+        return {each["Index"]: each["BaseOffset"] for each in reply["PartitionResponses"] if is_served(each["ErrorCode"], f"writing {topic}")}
 
-        reader.number("i")
-        reader.text()
-        offsets = {}
-        for _ in range(reader.number("i")):
-            index, error, offset, _ = reader.numbers("ihqq")
-            if is_served(error, f"writing {topic}-{index}"):
-                offsets[index] = offset
-        return offsets
-
-    def fetch(self, topic: str, indexes: Iterable[int]) -> dict[int, list[bytes]]:
+    def fetch(self, topic: str, indexes: Iterable[int]) -> dict[int, list[Message]]:
         """The contents of all batches, for the partitions that are served."""
-        partitions = array(struct.pack(">iqi", index, 0, 1 << 20) for index in indexes)
-        header = struct.pack(">iiiib", -1, 500, 1, 50 << 20, 0)
-        reader = self.call(FETCH, 4, header + array([text(topic) + partitions]))
-
-        reader.number("ii")
-        reader.text()
-        found = {}
-        for _ in range(reader.number("i")):
-            index, error, _, _, aborted = reader.numbers("ihqqi")
-            reader.take(16 * max(aborted, 0))
-            records = reader.take(max(reader.number("i"), 0))
-            if is_served(error, f"reading {topic}-{index}"):
-                found[index] = contents_of(records)
-        return found
+        wanted = {"Topic": topic, "Partitions": [{"Partition": index, "PartitionMaxBytes": 1 << 20} for index in indexes]}
+        [reply] = self.exchange(request("Fetch", 4, MaxWaitMs=500, MinBytes=1, MaxBytes=50 << 20, Topics=[wanted]))["Responses"]
+        served = [each for each in reply["Partitions"] if is_served(each["ErrorCode"], f"reading {topic}")]
+        return {each["PartitionIndex"]: contents_of(each["Records"]) for each in served}
 
 
-def contents_of(records: bytes) -> list[bytes]:
-    contents = []
-    while records:
-        end = 12 + struct.unpack_from(">i", records, 8)[0]
-        contents.append(records[BATCH_CONTENT:end])
-        records = records[end:]
-    return contents
+def contents_of(batches: list[Message]) -> list[Message]:
+    """Leaves out what the broker sets."""
+    return [batch | {"FirstOffset": None, "LeaderEpoch": None} for batch in batches]
 
 
 class Node(DefaultNode):
     """The process under test."""
 
-    def __init__(self, lab: Lab, binary: str, files: int, has_metrics: bool) -> None:
+    def __init__(self, lab: Lab, binary: str, files: int) -> None:
         self.metrics_port = free_port()
-        flags = [f"--set=http.listeners=metrics://127.0.0.1:{self.metrics_port}"] if has_metrics else []
+        flags = [f"--set=http.listeners=metrics://127.0.0.1:{self.metrics_port}"]
         super().__init__(lab, *flags, program=["prlimit", f"--nofile={files}", binary])
 
     def connect(self) -> Client:
-        return Client(self.port)
+        return Client(self.port, seconds=LIMIT_SECONDS)
 
     def stop(self) -> None:
         self.process.terminate()
@@ -149,17 +112,17 @@ class Node(DefaultNode):
 class Run:
     """One case, step by step."""
 
-    def __init__(self, node: Node, partitions: int, topic_size: int) -> None:
+    def __init__(self, node: Node, partitions: int) -> None:
         self.node = node
         self.partitions = partitions
         self.client = node.connect()
         self.figures: Figures = {}
 
         # What each partition of each topic must hold.
-        self.written: dict[str, list[list[bytes]]] = {}
-        for first in range(0, partitions, topic_size):
-            size = min(topic_size, partitions - first)
-            self.written[f"topic-{first // topic_size}"] = [[] for _ in range(size)]
+        self.written: dict[str, list[list[Message]]] = {}
+        for first in range(0, partitions, TOPIC_SIZE):
+            size = min(TOPIC_SIZE, partitions - first)
+            self.written[f"topic-{first // TOPIC_SIZE}"] = [[] for _ in range(size)]
 
     def timed(self, what: str, step: Callable[[], None]) -> None:
         """Notes the time of `step` and the node's processor time, for each partition."""
@@ -179,7 +142,7 @@ class Run:
             for index, offset in self.client.produce(topic, left).items():
                 log = self.written[topic][index]
                 assert offset == len(log), f"{topic}-{index}: offset {offset}, not {len(log)}"
-                log.append(left.pop(index)[BATCH_CONTENT:])
+                log += contents_of(read_batches(left.pop(index)))
             return not left
 
         until(f"writing {topic}", attempt, LIMIT_SECONDS, RETRY_SECONDS)
@@ -256,10 +219,9 @@ class Run:
         for topic in self.written:
             self.client.delete(topic)
 
-    def measure(self, has_metrics: bool) -> Figures:
+    def measure(self) -> Figures:
         self.fill()
-        if has_metrics:
-            self.scrape()
+        self.scrape()
 
         self.node.kill()
         self.restart("after kill -9")
@@ -274,25 +236,9 @@ class Run:
         return self.figures
 
 
-def measure(binary: str, case: Case, topic_size: int, has_metrics: bool) -> Figures:
-    with Lab() as lab:
-        node = Node(lab, binary, case.files, has_metrics)
-        return Run(node, case.partitions, topic_size).measure(has_metrics)
-
-
 def case_of(text: str) -> Case:
     partitions, files = text.split(":")
     return Case(int(partitions), int(files))
-
-
-def print_table(results: dict[str, Figures]) -> None:
-    print("| partitions (files allowed) | " + " | ".join(results) + " |")
-    print("| --- |" + " ---: |" * len(results))
-    for what in next(iter(results.values())):
-        values = [figures[what] for figures in results.values()]
-        digits = 0 if max(values) >= 100 else 2
-        cells = " | ".join(f"{value:,.{digits}f}" for value in values)
-        print(f"| {what} | {cells} |")
 
 
 def main() -> None:
@@ -307,26 +253,16 @@ def main() -> None:
         metavar="PARTITIONS:FILES",
         help="may be given several times; the default is four cases",
     )
-    parser.add_argument(
-        "--topic-size", type=int, default=1000, help="partitions of each topic"
-    )
-    parser.add_argument(
-        "--no-metrics", action="store_true", help="run without a metrics listener"
-    )
-    parser.add_argument("--json", action="store_true", help="print JSON, not a table")
     options = parser.parse_args()
 
     results = {}
     for case in options.case or CASES:
         name = f"{case.partitions:,} ({case.files:,})"
         print(f"measuring {name}", file=sys.stderr)
-        has_metrics = not options.no_metrics
-        results[name] = measure(options.milena, case, options.topic_size, has_metrics)
+        with Lab() as lab:
+            results[name] = Run(Node(lab, options.milena, case.files), case.partitions).measure()
 
-    if options.json:
-        print(json.dumps(results, indent=1, ensure_ascii=False))
-    else:
-        print_table(results)
+    print_table(results)
 
 
 if __name__ == "__main__":

@@ -20,15 +20,15 @@ import math
 import random
 import re
 import statistics
-import struct
 import subprocess
 import time
 from pathlib import Path
 
+from harness.codec import record_batch
 from harness.lab import Lab
+from harness.link import Link, framed, produce_request
 from harness.waiting import until
-from many_partitions import PRODUCE, Node
-from proofs.growth.wire import Link, array, record_batch, text
+from many_partitions import Node
 
 TOPIC = "metrics-cost"
 PARTITIONS = 6
@@ -47,16 +47,16 @@ CLOCK = re.compile(r"SystemClock as .*>::now")
 TIMING = re.compile(r"milena_rpc::|milena_log::commit")
 
 # The layout of a response to Produce version 3 for one partition, with its length.
-ERROR_AT = 4 + 4 + 4 + len(text(TOPIC)) + 4 + 4
+ERROR_AT = 4 + 4 + 4 + 2 + len(TOPIC) + 4 + 4
 RESPONSE_BYTES = ERROR_AT + 2 + 8 + 8 + 4
 
 
 class Load:
     """A connection for each partition, which sends prepared requests."""
 
-    def __init__(self, port: int, batch: bytes) -> None:
+    def __init__(self, port: int, value: bytes) -> None:
         self.connections = [Link(port) for _ in range(PARTITIONS)]
-        self.bursts = [request(index, batch) * IN_FLIGHT for index in range(PARTITIONS)]
+        self.bursts = [framed(produce_request(value, TOPIC, index, version=3), TOPIC) * IN_FLIGHT for index in range(PARTITIONS)]
 
     def run(self, seconds: float) -> int:
         """Produces for `seconds`, and returns the number of acknowledged requests."""
@@ -69,19 +69,11 @@ class Load:
         while not is_last:
             is_last = time.monotonic() >= deadline
             for connection, burst in zip(self.connections, self.bursts, strict=True):
-                check_responses(connection.reader.read(IN_FLIGHT * RESPONSE_BYTES))
+                check_responses(connection.read(IN_FLIGHT * RESPONSE_BYTES))
                 acknowledged += IN_FLIGHT
                 if not is_last:
                     connection.socket.sendall(burst)
         return acknowledged
-
-
-def request(partition: int, batch: bytes) -> bytes:
-    header = struct.pack(">hhi", PRODUCE, 3, 0) + text(TOPIC)
-    data = array([struct.pack(">ii", partition, len(batch)) + batch])
-    body = struct.pack(">hhi", -1, -1, 60_000) + array([text(TOPIC) + data])
-    frame: bytes = header + body
-    return struct.pack(">i", len(frame)) + frame
 
 
 def check_responses(responses: bytes) -> None:
@@ -185,7 +177,7 @@ def measure(node: Node, value_bytes: int, options: argparse.Namespace) -> None:
     batches = dict.fromkeys(range(PARTITIONS), batch)
     until("opening", lambda: len(client.produce(TOPIC, batches)) == PARTITIONS)
 
-    load = Load(node.port, batch)
+    load = Load(node.port, bytes(value_bytes))
     load.run(1)
 
     scraper = http.client.HTTPConnection("127.0.0.1", node.metrics_port)
@@ -207,7 +199,7 @@ def main() -> None:
     for name, value_bytes in BATCHES.items():
         print(f"{name} in each request", flush=True)
         with Lab() as lab:
-            measure(Node(lab, options.milena, files=1024, has_metrics=True), value_bytes, options)
+            measure(Node(lab, options.milena, files=1024), value_bytes, options)
 
 
 if __name__ == "__main__":

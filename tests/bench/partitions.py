@@ -1,25 +1,22 @@
 """Measures the costs of many partitions in a cluster of three nodes, each broker and controller.
 
-    tests/run-python tests/bench/partitions.py target/release/milena [--kafka] [--partitions 10000] [--heap 1g] [--json]
-
 Creates topics of 1,000 partitions with three replicas. Then measures the memory and processor time of the idle processes. Then
 kills one node, which leads a third of the partitions, and restarts it when all of them have another leader. The milena command line
-is the client for both servers, which run with their defaults, one after the other. Needs only Python's standard library.
+is the client for both servers, which run with their defaults, one after the other.
 """
 
-import argparse
 import collections
 import json
 import os
 import signal
 import statistics
 import subprocess
-import sys
 import time
 
 from harness import waiting
 from harness.servers import running
 from harness.usage import cpu_seconds, resident_mib
+from paired import compare_servers, parser
 
 EACH = 1000
 IDLE_SECONDS = 20
@@ -99,29 +96,12 @@ def measure(cluster, binary, partitions):
     }
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("milena", metavar="BINARY", help="the milena binary, which is also the client for both servers")
-    parser.add_argument("--kafka", action="store_true", help="measure Apache Kafka too")
-    parser.add_argument("--partitions", type=int, default=10_000, help=f"a multiple of {EACH}")
-    parser.add_argument("--heap", default="1g", help="heap of each Kafka node")
-    parser.add_argument("--json", action="store_true", help="print JSON instead of a table")
-    options = parser.parse_args()
-    if options.partitions < EACH or options.partitions % EACH:
-        parser.error(f"--partitions must be a multiple of {EACH}")
-    binary = os.path.abspath(options.milena)
-    results = {}
-    for server in [binary, "kafka"] if options.kafka else [binary]:
-        with running(server, 3, heap=options.heap) as cluster:
-            results[cluster.name] = measure(cluster, binary, options.partitions)
-            print(f"{cluster.name}: {results[cluster.name]}", file=sys.stderr)
-    if options.json:
-        print(json.dumps(results, indent=1))
-        return
-    print("| three nodes | " + " | ".join(results) + " |\n| --- |" + " ---: |" * len(results))
-    for what in next(iter(results.values())):
-        print(f"| {what} | " + " | ".join(f"{result[what]:,}" for result in results.values()) + " |")
+def figures(server, options):
+    with running(server, 3, heap="1g") as cluster:
+        yield from measure(cluster, options.milena, options.topics * EACH).items()
 
 
 if __name__ == "__main__":
-    main()
+    flags = parser(__doc__)
+    flags.add_argument("--topics", type=int, default=10, help=f"each has {EACH} partitions")
+    compare_servers(figures, flags.parse_args())

@@ -16,6 +16,7 @@ Kafka needs Java and Maven.
 
 import argparse
 import contextlib
+import copy
 import os
 import shutil
 import signal
@@ -26,8 +27,8 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parent.parent))
 
 import disk_loop
-from speed_cluster import SETTLE_SECONDS, Cluster, started
-from speed_rows import KAFKA, MILENA, ROWS, Run, Server
+from speed_cluster import SETTLE_SECONDS, Meter, started
+from speed_rows import KAFKA, MILENA, ROWS, SYNCED_KAFKA, Run, Server
 from speed_tables import Results, median, print_tables
 
 NO_FSYNC = f"log.flush.interval.messages={2**63 - 1}"
@@ -50,7 +51,7 @@ def plain_loop(run: Run, seconds: float) -> float:
 
 
 def measure_row(
-    row: str, clusters: list[Cluster], options: argparse.Namespace, results: Results
+    row: str, clusters: list[Meter], options: argparse.Namespace, results: Results
 ) -> None:
     for cluster in clusters:
         cluster.warm_up(row, options.warm_up)
@@ -72,6 +73,8 @@ def measure_row(
     is_java = ROWS[row].flags is None
     for number in range(1 if ROWS[row].has_deletion else options.rounds):
         for cluster in clusters if number % 2 == 0 else clusters[::-1]:
+            if is_java and cluster.server.name == SYNCED_KAFKA:
+                continue
             if is_java:
                 # The client's own JVM gets faster during a run, so all need the same length.
                 results.add(cluster.java(row, options.seconds))
@@ -99,10 +102,15 @@ def measure(servers: list[Server], options: argparse.Namespace, results: Results
             continue
 
         with contextlib.ExitStack() as stack:
-            clusters = [
-                stack.enter_context(started(server, nodes, options.client or options.milena))
-                for server in servers
-            ]
+            clusters: list[Meter] = []
+            for server in servers:
+                if server.name == SYNCED_KAFKA:
+                    cluster = copy.copy(clusters[0])
+                    cluster.server = server
+                else:
+                    cluster = stack.enter_context(started(server, nodes, options.client or options.milena))
+                clusters.append(cluster)
+
             for row in rows:
                 try:
                     measure_row(row, clusters, options, results)
@@ -123,7 +131,7 @@ def parse_options() -> tuple[argparse.Namespace, list[Server]]:
     add("--p99-seconds", type=float, default=5, help="of a run at half rate; 0: none (default: 5)")
     add("--warm-up", type=float, default=180, help="Kafka's most seconds for a kind of load (default: 180)")
     add("--no-kafka", action="store_true", help="leave Apache Kafka out")
-    add("--no-fsync", action="store_true", help="add a column for Milena without fsync")
+    add("--no-fsync", action="store_true", help="add columns for Milena without fsync, and for Kafka with it")
     add(
         "--also",
         nargs="+",
@@ -138,6 +146,8 @@ def parse_options() -> tuple[argparse.Namespace, list[Server]]:
     options = parser.parse_args()
 
     servers = [] if options.no_kafka else [Server(KAFKA, None, [])]
+    if options.no_fsync and not options.no_kafka:
+        servers.append(Server(SYNCED_KAFKA, None, [], is_extra=True))
     servers.append(Server(MILENA, options.milena, []))
     if options.no_fsync:
         servers.append(Server("Milena, no fsync", options.milena, [NO_FSYNC]))

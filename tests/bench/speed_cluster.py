@@ -14,12 +14,12 @@ import threading
 import time
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from harness.servers import PEER_KAFKA, running
+from harness.servers import PEER_KAFKA, Servers, running
 from harness.usage import cpu_seconds
 from harness.waiting import until
-from speed_rows import ROWS, Run, Server, Usage
+from speed_rows import ROWS, SYNCED_KAFKA, Run, Server, Usage
 
 # as in Kafka's start script
 KAFKA_HEAP = "1g"
@@ -82,10 +82,10 @@ class Finished(NamedTuple):
         return Usage(*((after - before) / (last_time - first_time) for before, after in zip(first, last)))
 
 
-class Cluster:
-    """The running nodes of a server, and the clients that measure them."""
+class Meter:
+    """The clients that measure the running nodes of one server."""
 
-    def __init__(self, server: Server, nodes: Any, client: str) -> None:
+    def __init__(self, server: Server, nodes: Servers, client: str) -> None:
         self.server = server
         self.client = client
         self.directory = Path(nodes.directory)
@@ -191,6 +191,8 @@ class Cluster:
             flags += f" --rate {limit}"
         if not ROWS[row].outlasts_cache:
             flags += f" --set {RETENTION}"
+        if self.server.name == SYNCED_KAFKA:
+            flags += " --set flush.messages=1"
 
         background = self.deletion() if ROWS[row].has_deletion else contextlib.nullcontext()
         with self.topic() as topic, background:
@@ -268,10 +270,10 @@ def is_level(rates: list[float]) -> bool:
 
 
 @contextlib.contextmanager
-def started(server: Server, nodes: int, client: str) -> Iterator[Cluster]:
+def started(server: Server, nodes: int, client: str) -> Iterator[Meter]:
     settings = [*PROMPT_DELETION, *server.settings]
 
     with running(server.binary or "kafka", nodes, settings, KAFKA_HEAP) as processes:
-        cluster = Cluster(server, processes, client)
+        cluster = Meter(server, processes, client)
         cluster.until_ready()
         yield cluster

@@ -3,6 +3,8 @@
 from typing import Any, NamedTuple
 
 KAFKA, MILENA = "Kafka", "Milena"
+# Its topics have flush.messages=1. It shares the JVMs of KAFKA, which are warm already.
+SYNCED_KAFKA = "Kafka, fsync"
 
 
 class Row(NamedTuple):
@@ -69,7 +71,7 @@ class Server(NamedTuple):
     # None: Apache Kafka.
     binary: str | None
     settings: list[str]
-    # Whether it was named with --also.
+    # Whether it is left out of the long run and the runs at half rate.
     is_extra: bool = False
 
 

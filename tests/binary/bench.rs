@@ -2,13 +2,13 @@
 
 use std::fs;
 use std::io::{BufRead, BufReader};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
 use serde_json::Value;
 
 use crate::support::cluster::wait_for;
-use crate::support::milena;
 use crate::support::session::Session;
+use crate::support::{assert_contains, milena, signal, stderr, stdout};
 
 const SHORT: [&str; 5] = ["bench", "--warm-up", "0", "--duration", "1s"];
 
@@ -64,7 +64,7 @@ fn an_existing_topic_is_written_only_on_request_and_never_deleted() {
     session.succeed(&["produce", "orders"], b"an order\n");
 
     let refused = session.fail(&["bench", "--topic", "orders"]);
-    assert!(refused.contains("add --existing"), "{refused}");
+    assert_contains(&refused, "add --existing");
 
     let flags = [
         "--topic=orders",
@@ -73,8 +73,8 @@ fn an_existing_topic_is_written_only_on_request_and_never_deleted() {
         "--read-back=after",
     ];
     let printed = session.succeed(&[&SHORT[..], &flags].concat(), b"");
-    assert!(printed.contains("Read back all"), "{printed}");
-    assert!(printed.contains("without syncing"), "{printed}");
+    assert_contains(&printed, "Read back all");
+    assert_contains(&printed, "without syncing");
     assert!(!printed.contains("delivery"), "{printed}");
     assert!(topics(&session).contains("orders"));
 }
@@ -86,8 +86,8 @@ fn the_report_says_that_the_broker_synced() {
 
     // A busy disk can fail so short a run, but it still has a report.
     let output = session.run(&[&SHORT[..], &flags].concat(), b"");
-    let printed = String::from_utf8_lossy(&output.stdout);
-    assert!(printed.contains("synced each record"), "{printed}");
+    let printed = stdout(&output);
+    assert_contains(&printed, "synced each record");
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn bad_flags_and_refused_records_leave_no_topic() {
         ("--set=max.message.bytes=1000", "MESSAGE_TOO_LARGE"),
     ] {
         let output = session.run(&["bench", flag], b"");
-        let said = String::from_utf8_lossy(&output.stderr);
+        let said = stderr(&output);
         assert!(
             !output.status.success() && said.contains(expected),
             "{said}"
@@ -138,10 +138,7 @@ fn an_interrupted_run_finds_a_record_that_it_did_not_write() {
 
 /// Sends what Ctrl-C sends, and waits for the end.
 fn interrupt(child: &mut Child) {
-    let sent = Command::new("kill")
-        .args(["-INT", &child.id().to_string()])
-        .status();
-    assert!(sent.expect("`kill` runs").success());
+    signal(child.id(), "-INT");
 
     wait_for("the run ends", || child.try_wait().expect("it is a child"));
 }

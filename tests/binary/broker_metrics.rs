@@ -4,14 +4,12 @@ use std::fs;
 use std::io::Write;
 use std::process::Stdio;
 
-use milena_client::{
-    Client, ClientConfig, ProducerRecord, TopicName, TransactionConfig, TransactionalProducer,
-};
+use milena_client::{ProducerRecord, TopicName, TransactionConfig, TransactionalProducer};
 
-use crate::support::cluster::{Cluster, free_ports, random_id, wait_for};
+use crate::support::cluster::{Cluster, free_ports, wait_for};
 use crate::support::metrics::Scrape;
 use crate::support::session::Session;
-use crate::support::{PATIENCE, free_port, host, milena};
+use crate::support::{PATIENCE, free_port, host, milena, rpc, wait_until};
 
 const ORDERS: (&str, &str) = ("topic", "orders");
 const BILLING: (&str, &str) = ("consumergroup", "billing");
@@ -160,8 +158,7 @@ fn an_open_transaction_shows_at_its_partition_and_its_coordinator() {
     let host = host();
     let runtime = host.runtime();
     let journey = async {
-        let bootstrap = vec![session.server.address.parse().unwrap()];
-        let client = Client::new(&runtime, bootstrap, ClientConfig::default());
+        let client = rpc::client(&host, &session.server.address);
         let config = TransactionConfig::new("payments");
         let mut producer = TransactionalProducer::init(&client, config).await.unwrap();
 
@@ -226,10 +223,7 @@ fn start_three() -> (Cluster, Vec<u16>) {
         )
     });
 
-    let voters = cluster.initial_controllers();
-    let id = random_id();
-    cluster.format_all(&["--cluster-id", &id, "--initial-controllers", &voters]);
-    cluster.start(&[0, 1, 2]);
+    cluster.start_as_voters();
     cluster.succeed(0, &words("acl allow broker --cluster -o cluster-action"));
     (cluster, ports)
 }
@@ -245,8 +239,8 @@ fn everywhere(ports: &[u16], name: &str, labels: &[(&str, &str)]) -> Vec<f64> {
 }
 
 fn until(ports: &[u16], name: &str, labels: &[(&str, &str)], expected: &[f64]) {
-    wait_for(&format!("{name} is {expected:?}"), || {
-        (everywhere(ports, name, labels) == expected).then_some(())
+    wait_until(&format!("{name} is {expected:?}"), || {
+        everywhere(ports, name, labels) == expected
     });
 }
 
@@ -302,9 +296,9 @@ fn lag_is_right_across_three_nodes_and_a_frozen_leader_does_not_stop_a_scrape() 
     until(&others, &replicas("isrshrinks_total"), &[], &[0.0, 1.0]);
 
     // One of the others describes the partition that has no leader now.
-    wait_for("a partition without a leader", || {
+    wait_until("a partition without a leader", || {
         let leaders = everywhere(&others, "kafka_topic_partition_leader", &[ORDERS]);
-        (leaders.len() == 3 && leaders[0] == -1.0).then_some(())
+        leaders.len() == 3 && leaders[0] == -1.0
     });
 
     cluster.signal(frozen, "-CONT");

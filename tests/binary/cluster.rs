@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use milena_client::{Client, ClientConfig, ConfigChange, Configured};
+use milena_client::{ConfigChange, Configured};
 use milena_types::{NodeId, Uuid};
 use milena_wire::Str;
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
@@ -14,7 +14,10 @@ use milena_wire::messages::describe_configs_request::{
 use milena_wire::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 
 use crate::support::cluster::{Cluster, random_id, wait_for};
-use crate::support::{NO_CONSOLE, Scratch, Server, Starting, contents, host, milena};
+use crate::support::{
+    NO_CONSOLE, Run, Scratch, Starting, assert_contains, contents, host, milena, rpc, signal,
+    stderr, stdout, wait_until,
+};
 
 const COMBINED: &str = "broker,controller";
 /// Formats a controller that joins an existing quorum.
@@ -31,26 +34,12 @@ fn milena_dev_runs_a_cluster_in_one_process() {
             "dev", NO_CONSOLE, "--nodes", nodes, "--data", &data, "--port", &port,
         ])
     };
-    let ask = |server: &Server, arguments: &[&str]| {
-        let answer = milena(&[arguments, &["-b", &server.address]].concat())
-            .output()
-            .expect("it runs");
-        assert!(
-            answer.status.success(),
-            "{arguments:?}: {}",
-            String::from_utf8_lossy(&answer.stderr)
-        );
-        String::from_utf8_lossy(&answer.stdout).into_owned()
-    };
+
     let server = Starting::of(&mut run("3")).serves();
-    ask(&server, &["topic", "create", "letters"]);
+    server.command(&["topic", "create", "letters"]).succeed();
     assert!(server.stop().success());
 
-    let refused = |mut command: std::process::Command| {
-        let other = command.output().expect("it runs");
-        assert!(!other.status.success());
-        String::from_utf8_lossy(&other.stderr).into_owned()
-    };
+    let refused = |mut command: std::process::Command| command.outcome("").unwrap_err();
     assert!(refused(run("5")).contains("use --nodes 3"));
     let elsewhere = milena(&["dev", NO_CONSOLE, "--data", &data, "--port", "19999"]);
     assert!(refused(elsewhere).contains(&format!("use --port {port}")));
@@ -66,7 +55,9 @@ fn milena_dev_runs_a_cluster_in_one_process() {
     assert!(refused(own).contains("milena dev sets this"));
 
     let server = Starting::of(&mut run("3")).serves();
-    let described = ask(&server, &["topic", "describe", "letters", "--json"]);
+    let described = server
+        .command(&["topic", "describe", "letters", "--json"])
+        .succeed();
     let replicas = described
         .split("\"replicas\":")
         .nth(1)
@@ -89,24 +80,19 @@ fn an_interrupted_move_removes_its_throttle() {
     let address = cluster.address(0);
     let set_for_brokers = |cluster: &Cluster| {
         let shown = cluster.command(0, &["cluster", "settings"]);
-        String::from_utf8_lossy(&shown.stdout).into_owned()
+        stdout(&shown)
     };
     let to = ["--to", "1,2,3", "--wait", "--throttle", "0"];
     let command = [&["topic", "reassign", "orders", "-b", &address][..], &to].concat();
     let mut moving = milena(&command).spawn().expect("the built binary starts");
-    wait_for("a throttle", || {
-        set_for_brokers(&cluster)
-            .contains("throttled.rate")
-            .then_some(())
+    wait_until("a throttle", || {
+        set_for_brokers(&cluster).contains("throttled.rate")
     });
 
-    let interrupted = std::process::Command::new("kill")
-        .args(["-INT", &moving.id().to_string()])
-        .status();
-    assert!(interrupted.expect("kill(1) runs").success());
+    signal(moving.id(), "-INT");
     moving.wait().expect("it ends");
-    wait_for("the throttle is removed", || {
-        (!set_for_brokers(&cluster).contains("throttled")).then_some(())
+    wait_until("the throttle is removed", || {
+        !set_for_brokers(&cluster).contains("throttled")
     });
     cluster.stop_all();
 }
@@ -114,36 +100,22 @@ fn an_interrupted_move_removes_its_throttle() {
 /// A running cluster of three combined nodes, all of them voters.
 fn three(name: &str) -> Cluster {
     let mut cluster = Cluster::new(name, &[COMBINED; 3], |_, ports| Cluster::bootstrap(ports));
-    let voters = cluster.initial_controllers();
-    cluster.format_all(&[
-        "--cluster-id",
-        &random_id(),
-        "--initial-controllers",
-        &voters,
-    ]);
-    cluster.start(&[0, 1, 2]);
+    cluster.start_as_voters();
     cluster
 }
 
 /// Creates a topic through the node at `index`, and waits until that node knows it. Retries while
 /// the quorum has no leader.
 fn create(cluster: &Cluster, index: usize, topic: &str) {
-    wait_for("a topic can be created", || {
-        let created = cluster.command(index, &["topic", "create", topic, "--partitions", "3"]);
-        let said = String::from_utf8_lossy(&created.stderr).into_owned();
-        // an earlier attempt may have created it
-        (created.status.success() || said.contains("already exists")).then_some(())
-    });
+    let create = ["topic", "create", topic, "--partitions", "3"];
+    cluster.insist(index, &create, "already exists");
     assert!(cluster.succeed(index, &["topic", "list"]).contains(topic));
 }
 
 /// Waits until the node at `index` knows `topic`.
 fn until_shown(cluster: &Cluster, index: usize, topic: &str) {
-    wait_for("a topic is known by every node", || {
-        cluster
-            .succeed(index, &["topic", "list"])
-            .contains(topic)
-            .then_some(())
+    wait_until("a topic is known by every node", || {
+        cluster.succeed(index, &["topic", "list"]).contains(topic)
     });
 }
 
@@ -326,11 +298,7 @@ fn configured_voters_can_be_changed_after_kraft_version_is_raised() {
     });
 
     // the configuration does not add a removed voter again
-    wait_for("a controller that was removed", || {
-        let told = cluster.command(0, &["cluster", "remove", "3"]);
-        let said = String::from_utf8_lossy(&told.stderr).into_owned();
-        (told.status.success() || said.contains("is not a voter")).then_some(())
-    });
+    cluster.insist(0, &["cluster", "remove", "3"], "is not a voter");
     (0..3).for_each(|index| cluster.kill(index));
     cluster.start(&[0, 1, 2]);
     create(&cluster, 2, "after");
@@ -354,12 +322,10 @@ fn refuse_another_place(cluster: &Cluster) {
     ];
 
     for place in &elsewhere {
-        wait_for("a controller that is refused", || {
+        wait_until("a controller that is refused", || {
             let told = cluster.command(1, &["cluster", "add", place]);
             assert!(!told.status.success(), "{place}");
-            String::from_utf8_lossy(&told.stderr)
-                .contains("Another node answers")
-                .then_some(())
+            stderr(&told).contains("Another node answers")
         });
     }
 }
@@ -372,11 +338,10 @@ fn unregister_the_first_node(cluster: &mut Cluster) {
             [told.stdout, told.stderr].map(|said| String::from_utf8_lossy(&said).into_owned());
         (told.status.success(), said.concat())
     };
-    wait_for("a running broker is not unregistered", || {
+    wait_until("a running broker is not unregistered", || {
         let (is_forgotten, said) = forget(cluster);
         assert!(!is_forgotten, "{said}");
         said.contains("broker 1 is running: stop it first")
-            .then_some(())
     });
 
     // like draining
@@ -395,13 +360,12 @@ fn unregister_the_first_node(cluster: &mut Cluster) {
     cluster.kill(0);
 
     // a third of the partitions exist only on this broker
-    wait_for(
+    wait_until(
         "a broker with the only copy of a partition is not unregistered",
         || {
             forget(cluster)
                 .1
                 .contains("no other broker has all records of by-")
-                .then_some(())
         },
     );
 
@@ -412,8 +376,8 @@ fn unregister_the_first_node(cluster: &mut Cluster) {
     }
 
     let forgotten = "broker 1 is unregistered\ncontroller 1 is unregistered\n";
-    wait_for("a stopped node is unregistered", || {
-        (forget(cluster) == (true, forgotten.to_owned())).then_some(())
+    wait_until("a stopped node is unregistered", || {
+        forget(cluster) == (true, forgotten.to_owned())
     });
     assert!(!forget(cluster).0, "a node is unregistered only once");
 }
@@ -421,17 +385,14 @@ fn unregister_the_first_node(cluster: &mut Cluster) {
 /// The command line does not alter a broker that is down, but the client asks another broker.
 fn refuse_a_path_of_the_first_node(cluster: &Cluster) {
     let host = host();
-    let bootstrap = vec![cluster.address(1).parse().unwrap()];
-    let client = Client::new(&host.runtime(), bootstrap, ClientConfig::default());
+    let client = rpc::client(&host, &cluster.address(1));
 
     let cordon = ConfigChange::Set("cordoned.log.dirs".to_owned(), "misspelt".to_owned());
     let changes = [cordon];
-    wait_for("another broker takes no cordon of a path", || {
+    wait_until("another broker takes no cordon of a path", || {
         let altered = host.block_on(client.alter(Configured::Broker(NodeId(1)), &changes));
         let refusal = altered.unwrap_err().to_string();
-        refusal
-            .contains("Only the broker itself can check misspelt")
-            .then_some(())
+        refusal.contains("Only the broker itself can check misspelt")
     });
 }
 
@@ -446,15 +407,13 @@ fn controllers_join_and_leave_a_running_quorum() {
         format!("{auto}{}", Cluster::bootstrap(&ports[..2]))
     });
     let id = random_id();
-    assert!(
-        cluster
-            .format(0, &["--cluster-id", &id, "--standalone"])
-            .status
-            .success()
-    );
+    cluster
+        .format(0, &["--cluster-id", &id, "--standalone"])
+        .succeed();
     for index in [1, 2] {
-        let formatted = cluster.format(index, &["--cluster-id", &id, "--no-initial-controllers"]);
-        assert!(formatted.status.success(), "{formatted:?}");
+        cluster
+            .format(index, &["--cluster-id", &id, "--no-initial-controllers"])
+            .succeed();
     }
     cluster.start(&[0]);
     cluster.start(&[1, 2]);
@@ -468,8 +427,8 @@ fn controllers_join_and_leave_a_running_quorum() {
             .collect()
     };
     // the second controller joins automatically
-    wait_for("a controller that joined by itself", || {
-        (voters(&cluster).len() == 2).then_some(())
+    wait_until("a controller that joined by itself", || {
+        voters(&cluster).len() == 2
     });
     refuse_another_place(&cluster);
     // an operator adds the third one, through a broker that is not the active controller
@@ -477,11 +436,7 @@ fn controllers_join_and_leave_a_running_quorum() {
         "3@127.0.0.1:{}",
         cluster.members[2].controller.expect("it is a controller")
     );
-    wait_for("a controller that was added", || {
-        let told = cluster.command(1, &["cluster", "add", &third]);
-        let said = String::from_utf8_lossy(&told.stderr).into_owned();
-        (told.status.success() || said.contains("is already a voter")).then_some(())
-    });
+    cluster.insist(1, &["cluster", "add", &third], "is already a voter");
     assert_eq!(
         voters(&cluster)
             .iter()
@@ -491,18 +446,12 @@ fn controllers_join_and_leave_a_running_quorum() {
     );
     create(&cluster, 1, "by-three");
 
-    wait_for("a controller that was removed", || {
-        let told = cluster.command(1, &["cluster", "remove", "1"]);
-        let said = String::from_utf8_lossy(&told.stderr).into_owned();
-        (told.status.success() || said.contains("is not a voter")).then_some(())
-    });
-    wait_for("a quorum of two", || {
-        (voters(&cluster).len() == 2).then_some(())
-    });
+    cluster.insist(1, &["cluster", "remove", "1"], "is not a voter");
+    wait_until("a quorum of two", || voters(&cluster).len() == 2);
     create(&cluster, 1, "by-two");
     wait_for("the removed controller continues as an observer", || {
         let shown = cluster.succeed(1, &["cluster", "status"]);
-        assert!(shown.contains("leads in epoch"), "{shown}");
+        assert_contains(&shown, "leads in epoch");
         let own = shown.lines().find(|line| line.starts_with("1 "))?;
         own.contains("observer").then_some(())
     });
@@ -525,12 +474,7 @@ fn a_second_controller_with_the_same_id_is_rejected_and_logged_on_both_sides() {
 
     let id = random_id();
     for (index, how) in [(0, "--standalone"), (1, NEW), (2, NEW), (3, NEW)] {
-        assert!(
-            cluster
-                .format(index, &["--cluster-id", &id, how])
-                .status
-                .success()
-        );
+        cluster.format(index, &["--cluster-id", &id, how]).succeed();
     }
 
     let controllers = |cluster: &Cluster| {
@@ -578,15 +522,14 @@ fn a_second_controller_with_the_same_id_is_rejected_and_logged_on_both_sides() {
 /// its old disk is not confused with the new one.
 fn comes_back_with_a_new_disk(cluster: &mut Cluster, id: &str) {
     std::fs::remove_dir_all(&cluster.members[0].data).expect("its files are there");
-    let formatted = cluster.format(0, &["--cluster-id", id, "--no-initial-controllers"]);
-    assert!(formatted.status.success(), "{formatted:?}");
+    cluster
+        .format(0, &["--cluster-id", id, "--no-initial-controllers"])
+        .succeed();
     cluster.start(&[0]);
 
     let set = wait_for("node 2 knows that broker 1 runs", || {
         let told = cluster.command(1, &["cluster", "settings", "--broker", "1"]);
-        told.status
-            .success()
-            .then(|| String::from_utf8_lossy(&told.stdout).into_owned())
+        told.status.success().then(|| stdout(&told))
     });
     assert!(!set.contains("cordoned"), "{set}");
 
@@ -594,11 +537,7 @@ fn comes_back_with_a_new_disk(cluster: &mut Cluster, id: &str) {
         "1@127.0.0.1:{}",
         cluster.members[0].controller.expect("it is a controller")
     );
-    wait_for("a controller with a new disk that was added", || {
-        let told = cluster.command(1, &["cluster", "add", &first]);
-        let said = String::from_utf8_lossy(&told.stderr).into_owned();
-        (told.status.success() || said.contains("is already a voter")).then_some(())
-    });
+    cluster.insist(1, &["cluster", "add", &first], "is already a voter");
 }
 
 #[test]
@@ -609,45 +548,34 @@ fn nodes_of_another_cluster_or_of_none_are_rejected_without_changes() {
         |_, ports| Cluster::bootstrap(&ports[..1]),
     );
     let said = cluster.refused(1, &[]);
-    assert!(
-        said.contains("is not formatted") && said.contains("--cluster-id"),
-        "{said}"
-    );
+    assert_contains(&said, "is not formatted");
+    assert_contains(&said, "--cluster-id");
     assert!(contents(&cluster.members[1].data).is_empty());
 
     let ours = random_id();
     let theirs = random_id();
-    assert!(
-        cluster
-            .format(0, &["--cluster-id", &ours, "--standalone"])
-            .status
-            .success()
-    );
-    assert!(
-        cluster
-            .format(1, &["--cluster-id", &theirs])
-            .status
-            .success()
-    );
-    assert!(
-        cluster
-            .format(2, &["--cluster-id", &theirs, "--no-initial-controllers"])
-            .status
-            .success()
-    );
+    cluster
+        .format(0, &["--cluster-id", &ours, "--standalone"])
+        .succeed();
+    cluster.format(1, &["--cluster-id", &theirs]).succeed();
+    cluster
+        .format(2, &["--cluster-id", &theirs, "--no-initial-controllers"])
+        .succeed();
     cluster.start(&[0]);
 
     for index in [1, 2] {
         let data = &cluster.members[index].data;
         let before = contents(data);
         let said = cluster.refused(index, &[]);
-        assert!(said.contains(&ours) && said.contains(&theirs), "{said}");
+        assert_contains(&said, &ours);
+        assert_contains(&said, &theirs);
 
         // new directories are not formatted either
         let new = data.with_extension("new");
         let dirs = format!("log.dirs={},{}", data.display(), new.display());
         let said = cluster.refused(index, &["--set", &dirs]);
-        assert!(said.contains(&ours) && said.contains(&theirs), "{said}");
+        assert_contains(&said, &ours);
+        assert_contains(&said, &theirs);
         assert_eq!(contents(data), before);
         assert!(!new.join("meta.properties").exists());
     }
@@ -661,22 +589,20 @@ fn a_second_broker_with_the_id_of_a_live_one_is_rejected() {
         Cluster::bootstrap(&ports[..1])
     });
     let id = random_id();
-    assert!(
-        cluster
-            .format(0, &["--cluster-id", &id, "--standalone"])
-            .status
-            .success()
-    );
-    assert!(cluster.format(1, &["--cluster-id", &id]).status.success());
+    cluster
+        .format(0, &["--cluster-id", &id, "--standalone"])
+        .succeed();
+    cluster.format(1, &["--cluster-id", &id]).succeed();
 
     let as_the_other = ["--set", "node.id=2"];
-    let formatted = cluster.format(2, &[&["--cluster-id", &id], &as_the_other[..]].concat());
-    assert!(formatted.status.success(), "{formatted:?}");
+    cluster
+        .format(2, &[&["--cluster-id", &id], &as_the_other[..]].concat())
+        .succeed();
     cluster.start(&[0, 1]);
 
     let soon = ["--set", "initial.broker.registration.timeout.ms=1000"];
     let said = cluster.refused(2, &[&as_the_other[..], &soon].concat());
-    assert!(said.contains("another broker runs as node 2"), "{said}");
+    assert_contains(&said, "another broker runs as node 2");
     create(&cluster, 1, "still-there");
     cluster.stop_all();
 }
@@ -686,34 +612,23 @@ fn formatting_explains_missing_options_and_skips_formatted_directories() {
     let cluster = Cluster::new("format", &["controller", "broker"], |_, ports| {
         Cluster::bootstrap(&ports[..1])
     });
-    let refused = |index: usize, arguments: &[&str]| {
-        let output = cluster.format(index, arguments);
-        assert!(!output.status.success(), "{arguments:?} was rejected");
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert_eq!(said.trim_end().lines().count(), 1, "one sentence: {said}");
-        said
-    };
+    let refused = |index: usize, arguments: &[&str]| cluster.format(index, arguments).refusal();
 
     let id = random_id();
     let said = refused(0, &["--cluster-id", &id]);
-    assert!(
-        said.contains("--standalone") && said.contains("--no-initial-controllers"),
-        "{said}"
-    );
+    assert_contains(&said, "--standalone");
+    assert_contains(&said, "--no-initial-controllers");
 
     let said = refused(1, &["--cluster-id", &id, "--standalone"]);
-    assert!(said.contains("for controllers"), "{said}");
+    assert_contains(&said, "for controllers");
     assert!(!cluster.members[0].data.exists() && !cluster.members[1].data.exists());
-    assert!(
-        cluster
-            .format(0, &["--cluster-id", &id, "--standalone"])
-            .status
-            .success()
-    );
+    cluster
+        .format(0, &["--cluster-id", &id, "--standalone"])
+        .succeed();
 
     let before = contents(&cluster.members[0].data);
     let said = refused(0, &["--cluster-id", &id, "--standalone"]);
-    assert!(said.contains("already formatted"), "{said}");
+    assert_contains(&said, "already formatted");
 
     let said = refused(
         0,
@@ -724,22 +639,19 @@ fn formatting_explains_missing_options_and_skips_formatted_directories() {
             "--ignore-formatted",
         ],
     );
-    assert!(said.contains("belongs to cluster"), "{said}");
+    assert_contains(&said, "belongs to cluster");
 
-    assert!(
-        cluster
-            .format(
-                0,
-                &["--cluster-id", &id, "--standalone", "--ignore-formatted"]
-            )
-            .status
-            .success()
-    );
+    cluster
+        .format(
+            0,
+            &["--cluster-id", &id, "--standalone", "--ignore-formatted"],
+        )
+        .succeed();
 
     assert_eq!(contents(&cluster.members[0].data), before);
     let said = fs::read_to_string(cluster.members[0].data.join("meta.properties"))
         .expect("it is formatted");
-    assert!(said.contains(&id), "{said}");
+    assert_contains(&said, &id);
 }
 
 #[test]
@@ -756,7 +668,9 @@ fn the_next_start_completes_an_interrupted_formatting() {
     // blocks the temporary file for the second `meta.properties`
     let obstacle = data.join("meta.properties.tmp");
     fs::create_dir_all(obstacle.join("in the way")).expect("a directory can be made");
-    let output = cluster.format(0, &["--cluster-id", &random_id(), "--standalone"]);
+    let output = cluster
+        .format(0, &["--cluster-id", &random_id(), "--standalone"])
+        .feed("");
     assert!(!output.status.success(), "{output:?}");
     assert!(
         metadata.join("meta.properties").exists() && !data.join("meta.properties").exists(),

@@ -6,13 +6,13 @@ mod moves;
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::Command;
 use std::time::Duration;
 
 use crate::support::{
-    ANY_PORT, NO_CONSOLE, PATIENCE, Scratch, Server, contents, free_port, milena,
+    ANY_PORT, NO_CONSOLE, PATIENCE, Run, Scratch, Server, assert_contains, contents, entries,
+    free_port, kcat, milena, names_in, stdout, wait_until,
 };
 
 const TOPIC: &str = "letters";
@@ -28,30 +28,18 @@ fn log_dirs(folders: &[&Path]) -> String {
 }
 
 fn start(folders: &[&Path]) -> Server {
-    Server::start(folders[0], ANY_PORT, &["--set", &log_dirs(folders)])
+    Server::with(folders[0], &[&log_dirs(folders)])
+}
+
+fn serve(folders: &[&Path]) -> Command {
+    let listen = format!("--listen=127.0.0.1:{}", free_port());
+    milena(&["serve", NO_CONSOLE, &listen, "--set", &log_dirs(folders)])
 }
 
 /// The error of a rejected start, which must not change anything in the folders.
 fn refusal(folders: &[&Path]) -> String {
     let before: Vec<_> = folders.iter().map(|folder| contents(folder)).collect();
-    let listen = format!("127.0.0.1:{}", free_port());
-    let output = milena(&[
-        "serve",
-        NO_CONSOLE,
-        "--listen",
-        &listen,
-        "--set",
-        &log_dirs(folders),
-    ])
-    .output()
-    .expect("it runs");
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(!output.status.success(), "the start was rejected");
-    assert_eq!(
-        said.trim_end().lines().count(),
-        1,
-        "the error is one line: {said}"
-    );
+    let said = serve(folders).refusal();
 
     for (folder, before) in folders.iter().zip(before) {
         assert_eq!(
@@ -75,24 +63,12 @@ fn property(folder: &Path, key: &str) -> String {
 
 /// The partitions of the topic in `folder`.
 fn partitions(folder: &Path) -> BTreeSet<usize> {
-    let entries = fs::read_dir(folder).expect("the folder can be listed");
-    let names = entries.map(|entry| entry.expect("an entry can be read").file_name());
-    let number = |name: &str| name.strip_prefix(&format!("{TOPIC}-"))?.parse().ok();
-    names.filter_map(|name| number(name.to_str()?)).collect()
+    let number = |name: String| name.strip_prefix(&format!("{TOPIC}-"))?.parse().ok();
+    names_in(folder).filter_map(number).collect()
 }
 
 fn topic(server: &Server, arguments: &[&str]) -> String {
-    let output = milena(&["topic"])
-        .args(arguments)
-        .args(["-b", &server.address])
-        .output()
-        .expect("it runs");
-    assert!(
-        output.status.success(),
-        "{}",
-        String::from_utf8_lossy(&output.stderr)
-    );
-    String::from_utf8(output.stdout).expect("it prints UTF-8")
+    server.command(&[&["topic"], arguments].concat()).succeed()
 }
 
 /// Writes a record to `partition`.
@@ -108,45 +84,41 @@ fn is_refused(server: &Server, partition: usize, text: &str) -> bool {
     !is_taken(server, partition, text, Duration::from_secs(3))
 }
 
-fn is_taken(server: &Server, partition: usize, text: &str, patience: Duration) -> bool {
-    let partition = partition.to_string();
-    let mut kcat = crate::support::foreign("kcat", "kcat")
-        .args(["-b", &server.address, "-P", "-t", TOPIC, "-p", &partition])
-        .args([
-            "-X",
-            &format!("message.timeout.ms={}", patience.as_millis()),
-            "-X",
-            "acks=all",
-        ])
-        .stdin(Stdio::piped())
-        .stderr(Stdio::null())
-        .spawn()
-        .expect("kcat starts");
+/// Creates the topic, with the record "before" in each partition.
+fn fill(server: &Server) {
+    topic(server, &["create", TOPIC, "--partitions", "6"]);
+    for partition in 0..PARTITIONS {
+        produce(server, partition, "before");
+    }
+}
 
-    kcat.stdin
-        .take()
-        .expect("stdin is piped")
-        .write_all(text.as_bytes())
-        .expect("kcat reads");
-    kcat.wait().expect("kcat ends").success()
+fn assert_offline(server: &Server, partitions: &BTreeSet<usize>) {
+    for partition in partitions {
+        assert!(is_refused(server, *partition, "lost"), "{partition}");
+    }
+}
+
+fn assert_only_these_went_on(server: &Server, partitions: &BTreeSet<usize>) {
+    for partition in 0..PARTITIONS {
+        let expected = if partitions.contains(&partition) {
+            "before\nmeanwhile\n"
+        } else {
+            "before\n"
+        };
+        assert_eq!(consume(server, partition), expected, "{partition}");
+    }
+}
+
+fn is_taken(server: &Server, partition: usize, text: &str, patience: Duration) -> bool {
+    let timeout = format!("-Xmessage.timeout.ms={}", patience.as_millis());
+    let mut producer = kcat(&server.address, &["-P", "-Xacks=all", &timeout]);
+    producer.args(["-t", TOPIC, "-p", &partition.to_string()]);
+    producer.outcome(text).is_ok()
 }
 
 fn consume(server: &Server, partition: usize) -> String {
-    let read = crate::support::foreign("kcat", "kcat")
-        .args([
-            "-b",
-            &server.address,
-            "-C",
-            "-q",
-            "-e",
-            "-t",
-            TOPIC,
-            "-p",
-            &partition.to_string(),
-        ])
-        .output()
-        .expect("kcat runs");
-    String::from_utf8(read.stdout).expect("the records are UTF-8")
+    let read = ["-C", "-q", "-e", "-t", TOPIC, "-p", &partition.to_string()];
+    stdout(&kcat(&server.address, &read).feed(""))
 }
 
 #[test]
@@ -197,11 +169,7 @@ fn new_partitions_go_to_the_directory_with_the_fewest_and_checkpoints_are_separa
     // change the order, but keep the directory of the metadata log
     let metadata = format!("metadata.log.dir={}", one.path().display());
     let swapped = log_dirs(&[two.path(), one.path()]);
-    let server = Server::start(
-        one.path(),
-        ANY_PORT,
-        &["--set", &swapped, "--set", &metadata],
-    );
+    let server = Server::with(one.path(), &[&swapped, &metadata]);
     for partition in 0..PARTITIONS {
         assert_eq!(consume(&server, partition), format!("to {partition}\n"));
     }
@@ -223,7 +191,7 @@ fn a_separate_metadata_directory_has_no_partitions() {
     let metadata = Scratch::new("dirs-metadata");
     let data = Scratch::new("dirs-data");
     let set = format!("metadata.log.dir={}", metadata.path().display());
-    let server = Server::start(data.path(), ANY_PORT, &["--set", &set]);
+    let server = Server::with(data.path(), &[&set]);
     topic(&server, &["create", TOPIC, "--partitions", "2"]);
     produce(&server, 1, "hello");
     assert!(server.stop().success());
@@ -237,7 +205,7 @@ fn a_separate_metadata_directory_has_no_partitions() {
 fn a_partition_behind_a_link_keeps_its_checkpoints_and_can_be_deleted() {
     let data = Scratch::new("dirs-link");
     let elsewhere = Scratch::new("dirs-behind");
-    let server = Server::start(data.path(), ANY_PORT, &[]);
+    let server = Server::with(data.path(), &[]);
     topic(&server, &["create", TOPIC, "--partitions", "1"]);
     produce(&server, 0, "here");
     assert!(server.stop().success());
@@ -247,11 +215,7 @@ fn a_partition_behind_a_link_keeps_its_checkpoints_and_can_be_deleted() {
     fs::rename(&link, &behind).expect("both are ours");
     std::os::unix::fs::symlink(&behind, &link).expect("it can be made");
 
-    let server = Server::start(
-        data.path(),
-        ANY_PORT,
-        &["--set", "log.segment.delete.delay.ms=0"],
-    );
+    let server = Server::with(data.path(), &["log.segment.delete.delay.ms=0"]);
     assert_eq!(consume(&server, 0), "here\n");
 
     let points = fs::read_to_string(data.path().join("recovery-point-offset-checkpoint"))
@@ -261,22 +225,9 @@ fn a_partition_behind_a_link_keeps_its_checkpoints_and_can_be_deleted() {
         "the recovery point is kept: {points}"
     );
     topic(&server, &["delete", TOPIC]);
-    let began = std::time::Instant::now();
-
-    let is_there = || {
-        fs::read_dir(data.path()).expect("it is ours").any(|entry| {
-            entry
-                .expect("it can be read")
-                .file_name()
-                .to_string_lossy()
-                .starts_with(TOPIC)
-        })
-    };
-    while is_there() && began.elapsed() < PATIENCE {
-        std::thread::sleep(Duration::from_millis(20));
-    }
-
-    assert!(!is_there(), "the link was removed");
+    wait_until("the link is removed", || {
+        !names_in(data.path()).any(|name| name.starts_with(TOPIC))
+    });
     assert_eq!(
         fs::read_dir(&behind).expect("it still exists").count(),
         0,
@@ -292,7 +243,7 @@ fn restored_files_of_a_deleted_topic_are_kept_and_linked_segments_are_served() {
     let folder = data.path().join(format!("{TOPIC}-0"));
     let first = folder.join("00000000000000000000.log");
     let backup = elsewhere.path().join("00000000000000000000.log");
-    let server = Server::start(data.path(), ANY_PORT, &[]);
+    let server = Server::with(data.path(), &[]);
     topic(&server, &["create", TOPIC, "--partitions", "1"]);
     produce(&server, 0, "here");
     assert!(server.stop().success());
@@ -300,11 +251,7 @@ fn restored_files_of_a_deleted_topic_are_kept_and_linked_segments_are_served() {
     fs::remove_file(&first).expect("it is ours");
     std::os::unix::fs::symlink(&backup, &first).expect("it can be made");
     let whole = contents(&folder);
-    let server = Server::start(
-        data.path(),
-        ANY_PORT,
-        &["--set", "log.segment.delete.delay.ms=0"],
-    );
+    let server = Server::with(data.path(), &["log.segment.delete.delay.ms=0"]);
     assert_eq!(consume(&server, 0), "here\n");
     topic(&server, &["delete", TOPIC]);
     assert!(server.stop().success());
@@ -313,21 +260,13 @@ fn restored_files_of_a_deleted_topic_are_kept_and_linked_segments_are_served() {
     for (path, bytes) in whole {
         fs::write(path, bytes).expect("it can be written");
     }
-    let server = Server::start(
-        data.path(),
-        ANY_PORT,
-        &["--set", "log.segment.delete.delay.ms=0"],
-    );
+    let server = Server::with(data.path(), &["log.segment.delete.delay.ms=0"]);
     assert!(!topic(&server, &["list"]).contains(TOPIC));
     server.terminate();
     let (_, said) = server.ended();
-    assert!(said.contains("delete it if you do not need it"), "{said}");
-    let kept = fs::read_dir(data.path())
-        .expect("it is ours")
-        .map(|entry| entry.expect("it can be read").path());
-    let kept: Vec<PathBuf> = kept
-        .filter(|path| path.to_string_lossy().ends_with("-stray"))
-        .collect();
+    assert_contains(&said, "delete it if you do not need it");
+    let mut kept = entries(data.path());
+    kept.retain(|path| path.to_string_lossy().ends_with("-stray"));
     assert_eq!(
         fs::read(kept[0].join("00000000000000000000.log")).ok(),
         fs::read(&backup).ok(),
@@ -341,10 +280,7 @@ fn an_unusable_directory_is_skipped_and_used_again_when_it_is_back() {
     let two = Scratch::new("dirs-broken");
     let folders = [one.path(), two.path()];
     let server = start(&folders);
-    topic(&server, &["create", TOPIC, "--partitions", "6"]);
-    for partition in 0..PARTITIONS {
-        produce(&server, partition, "before");
-    }
+    fill(&server);
     assert!(server.stop().success());
     let works = partitions(one.path());
     let broken = partitions(two.path());
@@ -356,12 +292,7 @@ fn an_unusable_directory_is_skipped_and_used_again_when_it_is_back() {
     for partition in &works {
         produce(&server, *partition, "meanwhile");
     }
-    for partition in &broken {
-        assert!(
-            is_refused(&server, *partition, "lost"),
-            "partition {partition} is offline"
-        );
-    }
+    assert_offline(&server, &broken);
     assert_eq!(
         partitions(one.path()),
         works,
@@ -372,18 +303,7 @@ fn an_unusable_directory_is_skipped_and_used_again_when_it_is_back() {
     fs::remove_file(two.path()).expect("the file can be removed");
     fs::rename(&away, two.path()).expect("the folder can be put back");
     let server = start(&folders);
-    for partition in 0..PARTITIONS {
-        let expected = if works.contains(&partition) {
-            "before\nmeanwhile\n"
-        } else {
-            "before\n"
-        };
-        assert_eq!(
-            consume(&server, partition),
-            expected,
-            "partition {partition}"
-        );
-    }
+    assert_only_these_went_on(&server, &works);
     assert!(server.stop().success());
 }
 
@@ -416,8 +336,7 @@ fn a_second_copy_of_a_partition_is_set_aside_only_if_it_has_nothing_new() {
     assert!(server.stop().success());
 
     // Now the older copy takes the place that the metadata names.
-    let entries = fs::read_dir(two.path()).expect("the folder can be listed");
-    let mut paths = entries.map(|entry| entry.expect("an entry can be read").path());
+    let mut paths = entries(two.path()).into_iter();
     let older = paths.find(|path| path.to_string_lossy().ends_with("-stray"));
     let named = one.path().join(&name);
     fs::rename(&named, &copy).expect("a folder can be moved");
@@ -430,7 +349,7 @@ fn a_second_copy_of_a_partition_is_set_aside_only_if_it_has_nothing_new() {
     let first = one.path().display();
     let second = two.path().display();
     let both = format!("it is in `{first}` and in `{second}`: move the wrong one away");
-    assert!(said.contains(&both), "{said}");
+    assert_contains(&said, &both);
     fs::remove_dir_all(&named).expect("a folder can be removed");
 
     let server = start(&folders);
@@ -444,10 +363,7 @@ fn an_unmounted_disk_is_skipped_and_a_new_one_must_be_formatted() {
     let two = Scratch::new("dirs-unmounted");
     let folders = [one.path(), two.path()];
     let server = start(&folders);
-    topic(&server, &["create", TOPIC, "--partitions", "6"]);
-    for partition in 0..PARTITIONS {
-        produce(&server, partition, "before");
-    }
+    fill(&server);
     assert!(server.stop().success());
     let mounted = partitions(one.path());
     let unmounted = partitions(two.path());
@@ -460,12 +376,7 @@ fn an_unmounted_disk_is_skipped_and_a_new_one_must_be_formatted() {
     for partition in &mounted {
         produce(&server, *partition, "meanwhile");
     }
-    for partition in &unmounted {
-        assert!(
-            is_refused(&server, *partition, "lost"),
-            "partition {partition} is offline"
-        );
-    }
+    assert_offline(&server, &unmounted);
     assert_eq!(
         partitions(one.path()),
         mounted,
@@ -485,18 +396,7 @@ fn an_unmounted_disk_is_skipped_and_a_new_one_must_be_formatted() {
     fs::remove_dir_all(two.path()).expect("the folder can be removed");
     fs::rename(&away, two.path()).expect("the folder can be put back");
     let server = start(&folders);
-    for partition in 0..PARTITIONS {
-        let expected = if mounted.contains(&partition) {
-            "before\nmeanwhile\n"
-        } else {
-            "before\n"
-        };
-        assert_eq!(
-            consume(&server, partition),
-            expected,
-            "partition {partition}"
-        );
-    }
+    assert_only_these_went_on(&server, &mounted);
     assert!(server.stop().success());
 
     // replace the disk by a new one
@@ -509,8 +409,8 @@ fn an_unmounted_disk_is_skipped_and_a_new_one_must_be_formatted() {
         "--set",
         &log_dirs(&folders),
     ];
-    let formatted = milena(&asked).output().expect("it runs");
-    let told = String::from_utf8_lossy(&formatted.stdout).into_owned();
+    let formatted = milena(&asked).feed("");
+    let told = stdout(&formatted);
     assert!(
         formatted.status.success() && told.contains(&two.path().display().to_string()),
         "{formatted:?}"
@@ -561,10 +461,7 @@ fn start_with_small_segments(folders: &[&Path]) -> Server {
         "log.segment.bytes=1048576",
     ];
     let server = Server::start(folders[0], ANY_PORT, &more);
-    topic(&server, &["create", TOPIC, "--partitions", "6"]);
-    for partition in 0..PARTITIONS {
-        produce(&server, partition, "before");
-    }
+    fill(&server);
 
     server
 }
@@ -586,12 +483,7 @@ fn a_directory_that_fails_at_run_time_goes_offline_alone() {
         is_refused(&server, victim, &big()),
         "the next segment cannot be created"
     );
-    for partition in &fails {
-        assert!(
-            is_refused(&server, *partition, "lost"),
-            "partition {partition} is offline"
-        );
-    }
+    assert_offline(&server, &fails);
     for partition in &works {
         produce(&server, *partition, "meanwhile");
         assert_eq!(consume(&server, *partition), "before\nmeanwhile\n");
@@ -774,17 +666,16 @@ fn a_metadata_log_without_meta_properties_is_rejected_without_changes() {
 
     // remove the partition too, or the directory would be rejected as foreign
     fs::remove_dir_all(folder.join(format!("{TOPIC}-0"))).expect("a folder can be removed");
-    for entry in fs::read_dir(folder).expect("the folder can be listed") {
-        let path = entry.expect("an entry can be read").path();
+    for path in entries(folder) {
         if path.is_file() {
             fs::remove_file(path).expect("a file can be removed");
         }
     }
 
     let said = refusal(&[folder]);
-    assert!(
-        said.contains("no `meta.properties`, but its metadata log holds records"),
-        "{said}"
+    assert_contains(
+        &said,
+        "no `meta.properties`, but its metadata log holds records",
     );
 }
 
@@ -793,67 +684,40 @@ fn directories_that_do_not_belong_together_are_rejected_without_changes() {
     let scratch = ["dirs-a", "dirs-b", "dirs-c", "dirs-d", "dirs-copy"].map(Scratch::new);
     let [a, b, c, d, copy] = scratch.each_ref().map(Scratch::path);
     assert!(start(&[a, b]).stop().success());
-    assert!(Server::start(c, ANY_PORT, &[]).stop().success());
+    assert!(Server::with(c, &[]).stop().success());
     let said = refusal(&[a, c]);
-    assert!(
-        said.contains("belongs to cluster") && said.contains(&property(c, "cluster.id")),
-        "{said}"
-    );
+    assert_contains(&said, "belongs to cluster");
+    assert_contains(&said, &property(c, "cluster.id"));
 
     let text = fs::read_to_string(b.join("meta.properties")).expect("it is formatted");
     let other = text.replace("node.id=1", "node.id=8");
     assert_ne!(text, other, "the node's default id is 1");
     fs::write(d.join("meta.properties"), &other).expect("a file can be written");
     let said = refusal(&[a, d]);
-    assert!(
-        said.contains("belongs to node 8, but this is node 1"),
-        "{said}"
-    );
+    assert_contains(&said, "belongs to node 8, but this is node 1");
 
     let said = refusal(&[b, a]);
-    assert!(
-        said.contains(&format!("set metadata.log.dir={}", a.display())),
-        "{said}"
-    );
+    assert_contains(&said, &format!("set metadata.log.dir={}", a.display()));
 
     fs::write(copy.join("meta.properties"), &text).expect("a file can be written");
     let said = refusal(&[a, b, copy]);
-    assert!(
-        said.contains("same directory.id") && said.contains(&property(b, "directory.id")),
-        "{said}"
-    );
+    assert_contains(&said, "same directory.id");
+    assert_contains(&said, &property(b, "directory.id"));
 
     fs::write(d.join("meta.properties"), "version=1\nnode.id=one\n")
         .expect("a file can be written");
     let said = refusal(&[a, d]);
-    assert!(said.contains("node.id"), "{said}");
+    assert_contains(&said, "node.id");
 
     fs::remove_file(d.join("meta.properties")).expect("a file can be removed");
     let said = refusal(&[d, b]);
-    assert!(
-        said.contains("metadata log") && said.contains("metadata.log.dir"),
-        "{said}"
-    );
+    assert_contains(&said, "metadata log");
+    assert_contains(&said, "metadata.log.dir");
 
-    let server = Server::start(c, ANY_PORT, &[]);
+    let server = Server::with(c, &[]);
     let said = refusal(&[a, c]);
-    assert!(said.contains("in use by another process"), "{said}");
+    assert_contains(&said, "in use by another process");
     fs::remove_file(c.join(".lock")).expect("the lock file can be removed");
-    let listen = format!("127.0.0.1:{}", free_port());
-    let second = milena(&[
-        "serve",
-        NO_CONSOLE,
-        "--listen",
-        &listen,
-        "--set",
-        &log_dirs(&[c]),
-    ])
-    .output()
-    .expect("it runs");
-    let said = String::from_utf8_lossy(&second.stderr).into_owned();
-    assert!(
-        !second.status.success() && said.contains("in use by another process"),
-        "{said}"
-    );
+    assert_contains(&serve(&[c]).refusal(), "in use by another process");
     assert!(server.stop().success());
 }

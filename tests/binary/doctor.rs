@@ -6,7 +6,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::support::cluster::wait_for;
-use crate::support::{ANY_PORT, Scratch, Server, milena};
+use crate::support::{ANY_PORT, Run, Scratch, Server};
 
 #[test]
 fn a_service_that_was_killed_is_a_finding() {
@@ -21,17 +21,16 @@ fn a_service_that_was_killed_is_a_finding() {
         children +=
             &fs::read_to_string(thread.unwrap().path().join("children")).unwrap_or_default();
     }
-    let killed = Command::new("kill")
+    Command::new("kill")
         .args(["-KILL", children.trim()])
-        .status();
-    assert!(killed.unwrap().success());
+        .succeed();
 
     let what = wait_for("the finding", || finding(&node, "service-restarted"));
     assert_eq!(what, "the console process of broker 1 has recently failed");
 }
 
 fn finding(node: &Server, code: &str) -> Option<Value> {
-    let output = milena(&["doctor", "--json", "-b", &node.address]).output();
+    let output = node.command(&["doctor", "--json"]).output();
     let checkup: Value = serde_json::from_slice(&output.unwrap().stdout).unwrap();
 
     let findings = checkup["findings"].as_array().unwrap();

@@ -7,6 +7,7 @@ use milena_wire::Str;
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 
 use crate::support::cluster::{Cluster, random_id};
+use crate::support::{assert_contains, stderr};
 
 /// A formatted node that is its own fixed voter.
 fn node_of(release: &str, name: &str, settings: &str) -> Cluster {
@@ -40,9 +41,9 @@ fn a_dead_letter_topic_that_would_get_no_letters_is_refused() {
 
     let setting = "--set=errors.deadletterqueue.topic.name=dlq.jobs";
     let refused = cluster.command(0, &["group", "alter", "workers", setting]);
-    let said = String::from_utf8_lossy(&refused.stderr);
+    let said = stderr(&refused);
     assert!(!refused.status.success());
-    assert!(said.contains("dead letters need share.version=2"), "{said}");
+    assert_contains(&said, "dead letters need share.version=2");
 }
 
 #[test]

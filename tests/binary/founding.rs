@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::support::cluster::{Cluster, random_id, wait_for};
-use crate::support::{Server, Starting, contents, milena};
+use crate::support::{Run, Server, Starting, assert_contains, contents, milena, wait_until};
 
 const COMBINED: &str = "broker,controller";
 const FOREIGN: &str = "leads another metadata log";
@@ -23,10 +23,7 @@ fn begin(cluster: &Cluster, index: usize, option: &str) -> Starting {
 
 fn ask(server: &Server, arguments: &[&str]) -> String {
     wait_for("a command succeeds", || {
-        let output = milena(arguments).args(["-b", &server.address]).output();
-        let output = output.expect("it runs");
-        let text = String::from_utf8_lossy(&output.stdout).into_owned();
-        output.status.success().then_some(text)
+        server.command(arguments).outcome("").ok()
     })
 }
 
@@ -36,14 +33,14 @@ fn voters(server: &Server) -> usize {
 }
 
 fn until_three_voters(server: &Server) {
-    wait_for("three voters", || (voters(server) == 3).then_some(()));
+    wait_until("three voters", || voters(server) == 3);
 }
 
 fn assert_stops(mut server: Server, reason: &str) {
-    wait_for("the node stops", || server.has_ended().then_some(()));
+    wait_until("the node stops", || server.has_ended());
     let (status, said) = server.ended();
     assert_eq!(status.code(), Some(1), "{said}");
-    assert!(said.contains(reason), "{said}");
+    assert_contains(&said, reason);
 }
 
 fn static_voters(ports: &[u16]) -> String {
@@ -124,7 +121,7 @@ fn a_broker_stops_when_its_controller_returns_with_a_new_log() {
 
     cluster.kill(0);
     fs::remove_dir_all(&cluster.members[0].data).unwrap();
-    assert!(cluster.format(0, &["--cluster-id", &id]).status.success());
+    cluster.format(0, &["--cluster-id", &id]).succeed();
     cluster.start(&[0]);
 
     assert_stops(broker, FOREIGN);
@@ -177,10 +174,10 @@ fn a_log_that_ends_before_the_voters_became_changeable_catches_up() {
 
     // A start is still refused if the leader answers late.
     let mut second = begin(&cluster, 1, "--if-empty=join").started();
-    wait_for("three voters", || {
+    wait_until("three voters", || {
         if second.has_ended() {
             second = begin(&cluster, 1, "--if-empty=join").started();
         }
-        (voters(&leader) == 3).then_some(())
+        voters(&leader) == 3
     });
 }

@@ -1,16 +1,15 @@
 //! Tests `milena group` and `milena consume --group` with our broker.
 
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Child, Stdio};
 
 use milena_client::{
-    Client, ClientConfig, CommittedOffset, InternalTopic, Offset, PartitionIndex, StreamsMember,
-    StreamsMemberConfig, Subtopology, Tasks, TopicName, TopicPartition,
+    CommittedOffset, InternalTopic, Offset, PartitionIndex, StreamsMember, StreamsMemberConfig,
+    Subtopology, Tasks, TopicName, TopicPartition,
 };
 use serde_json::Value;
 
 use crate::support::session::Session;
-use crate::support::{PATIENCE, milena};
+use crate::support::{assert_contains, milena, rpc, signal, stderr, stdout, wait_until};
 
 /// A server with the topic `orders`, whose partitions have 10, 20 and 30 records.
 fn session(name: &str) -> Session {
@@ -108,8 +107,7 @@ fn a_streams_group_is_shown_with_its_tasks_and_lag() {
     );
     session.succeed(&["topic", "create", "orders", "-p", "2"], b"");
     let host = crate::support::host();
-    let address = session.server.address.parse().expect("it is an address");
-    let client = Client::new(&host.runtime(), vec![address], ClientConfig::default());
+    let client = rpc::client(&host, &session.server.address);
     let mut part = Subtopology::default();
     part.sources.insert("orders".to_owned());
     part.changelogs
@@ -118,17 +116,10 @@ fn a_streams_group_is_shown_with_its_tasks_and_lag() {
         &client,
         StreamsMemberConfig::new("shop", "p", [("0".into(), part)].into()),
     );
-    let begun = Instant::now();
-    while host
-        .block_on(member.heartbeat(&Tasks::default()))
-        .expect("it is a member")
-        .tasks
-        .active
-        .is_empty()
-    {
-        assert!(begun.elapsed() < PATIENCE, "the member gets no tasks");
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    wait_until("the member gets tasks", || {
+        let beat = host.block_on(member.heartbeat(&Tasks::default()));
+        !beat.expect("it is a member").tasks.active.is_empty()
+    });
     let at = TopicPartition {
         topic: TopicName::new("orders").expect("a name"),
         partition: PartitionIndex(1),
@@ -168,29 +159,18 @@ impl Member {
             .args(["-b", &session.server.address])
             .stdout(Stdio::null());
         let member = Member(command.spawn().expect("the built binary runs"));
-        let begun = Instant::now();
-
-        while json(session, &["describe"])[0]["members"][0]["partitions"]
-            .as_array()
-            .is_none_or(Vec::is_empty)
-        {
-            assert!(begun.elapsed() < PATIENCE, "the member gets no partitions");
-            std::thread::sleep(Duration::from_millis(50));
-        }
+        wait_until("the member gets partitions", || {
+            json(session, &["describe"])[0]["members"][0]["partitions"]
+                .get(0)
+                .is_some()
+        });
 
         member
     }
 
     /// Ends it like Ctrl-C. Returns whether it succeeded.
     fn interrupt(mut self) -> bool {
-        let pid = self.0.id().to_string();
-        assert!(
-            Command::new("kill")
-                .args(["-INT", &pid])
-                .status()
-                .expect("kill(1) runs")
-                .success()
-        );
+        signal(self.0.id(), "-INT");
 
         self.0.wait().expect("it ends").success()
     }
@@ -208,10 +188,8 @@ fn a_group_with_members_is_not_reset_or_deleted() {
     let session = session("group-busy");
     let member = Member::start(&session);
     let described = session.succeed(&["group", "describe", "billing"], b"");
-    assert!(
-        described.contains("127.0.0.1") && described.contains("orders:0-2"),
-        "{described}"
-    );
+    assert_contains(&described, "127.0.0.1");
+    assert_contains(&described, "orders:0-2");
 
     let reset = [
         "group",
@@ -330,14 +308,8 @@ fn groups_are_deleted_one_by_one() {
     assert_eq!(committed(&session, "a"), [Some(30)]);
     let output = session.run(&["group", "delete", "a", "missing", "b"], b"");
     assert!(!output.status.success());
-    assert_eq!(
-        String::from_utf8_lossy(&output.stdout),
-        "deleted a\ndeleted b\n"
-    );
-    assert_eq!(
-        String::from_utf8_lossy(&output.stderr),
-        "milena: there is no group \"missing\"\n"
-    );
+    assert_eq!(stdout(&output), "deleted a\ndeleted b\n");
+    assert_eq!(stderr(&output), "milena: there is no group \"missing\"\n");
 }
 
 #[test]

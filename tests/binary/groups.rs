@@ -2,54 +2,39 @@
 //! while the broker or another member is killed.
 
 use std::collections::BTreeSet;
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader};
 use std::ops::Range;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::sync::mpsc;
 use std::thread;
 
-use crate::support::cluster::{Cluster, random_id, wait_for};
-use crate::support::{ANY_PORT, PATIENCE, Scratch, Server, foreign, free_port, milena};
+use crate::support::cluster::{Cluster, wait_for};
+use crate::support::{
+    ANY_PORT, PATIENCE, Run, Scratch, Server, free_port, kcat, milena, signal, wait_until,
+};
 
 const TOPIC: &str = "numbers";
 const NO_DELAY: [&str; 2] = ["--set", "group.initial.rebalance.delay.ms=0"];
 
-fn kcat(address: &str) -> Command {
-    let mut command = foreign("kcat", "kcat");
-    command.args(["-b", address]);
-    command
-}
-
 /// Writes `numbers` to all partitions.
 fn produce(address: &str, numbers: Range<u32>) {
     for partition in 0..4 {
-        let mut producer = kcat(address);
-        producer
-            .args(["-P", "-t", TOPIC, "-p", &partition.to_string()])
-            .stdin(Stdio::piped());
-
-        let mut producer = producer.spawn().expect("kcat runs");
-        let mut input = producer.stdin.take().expect("stdin is piped");
-        for number in numbers.clone().filter(|number| number % 4 == partition) {
-            writeln!(input, "{number}").expect("kcat takes lines");
-        }
-
-        drop(input);
-        assert!(producer.wait().expect("kcat ends").success());
+        let own = numbers.clone().filter(|number| number % 4 == partition);
+        let lines: String = own.map(|number| format!("{number}\n")).collect();
+        kcat(address, &["-P", "-t", TOPIC, "-p", &partition.to_string()]).succeed_with(lines);
     }
 }
 
 fn create_topic(address: &str, replicas: &str) {
-    let created = milena(&[
+    milena(&[
         "topic", "create", TOPIC, "-p", "4", "-r", replicas, "-b", address,
     ])
-    .status();
-    assert!(created.expect("it runs").success());
+    .succeed();
 }
 
 /// Starts a member of the group, which prints what it reads to `numbers`.
 fn join(address: &str, more: &[&str], numbers: &mpsc::Sender<u32>) -> Child {
-    let mut command = kcat(address);
+    let mut command = kcat(address, &[]);
     command.args(["-u", "-q", "-E", "-G", "readers"]).args(more);
     command.args([
         "-X",
@@ -163,14 +148,7 @@ fn three() -> Cluster {
              listeners={listeners}\nmin.insync.replicas=2\ngroup.initial.rebalance.delay.ms=0"
         )
     });
-    let voters = cluster.initial_controllers();
-    cluster.format_all(&[
-        "--cluster-id",
-        &random_id(),
-        "--initial-controllers",
-        &voters,
-    ]);
-    cluster.start(&[0, 1, 2]);
+    cluster.start_as_voters();
     cluster
 }
 
@@ -190,9 +168,9 @@ fn committed(cluster: &Cluster) -> Option<i64> {
 #[test]
 fn a_group_moves_to_another_coordinator_with_its_offsets() {
     let mut cluster = three();
-    wait_for("all brokers", || {
+    wait_until("all brokers", || {
         let described = cluster.command(0, &["topic", "create", TOPIC, "-p", "4", "-r", "3"]);
-        described.status.success().then_some(())
+        described.status.success()
     });
 
     let all = |cluster: &Cluster| {
@@ -218,11 +196,8 @@ fn a_group_moves_to_another_coordinator_with_its_offsets() {
     wait_for("the member has committed everything", || {
         (committed(&cluster)? == 400).then_some(())
     });
-    let stopped = Command::new("kill")
-        .arg(member.id().to_string())
-        .status()
-        .expect("kill(1) runs");
-    assert!(stopped.success() && member.wait().expect("kcat ends").success());
+    signal(member.id(), "-TERM");
+    assert!(member.wait().expect("kcat ends").success());
 
     for killed in 0..3 {
         cluster.kill(killed);

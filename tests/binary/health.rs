@@ -3,14 +3,15 @@
 use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::process::Command;
 
 use milena_config::HttpUser;
 use milena_http::Credentials;
 
 use crate::support::cluster::{Cluster, random_id, wait_for};
 use crate::support::session::Session;
-use crate::support::{PATIENCE, Scratch, Server, Starting, foreign, free_port, milena};
+use crate::support::{
+    PATIENCE, Run, Scratch, Server, Starting, foreign, free_port, milena, wait_until,
+};
 
 const LISTENER: &str = "http.listeners=metrics://127.0.0.1:0";
 const ACTIVE: &str = "kafka_controller_kafkacontroller_activecontrollercount";
@@ -76,12 +77,6 @@ fn value_in(metrics: &str, series: &str) -> Option<f64> {
     let mut lines = metrics.lines();
     let value = lines.find_map(|line| line.strip_prefix(series)?.strip_prefix(' '))?;
     Some(value.parse().unwrap())
-}
-
-fn succeed(command: &mut Command) {
-    let output = command.output().unwrap();
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{errors}");
 }
 
 #[test]
@@ -166,17 +161,10 @@ fn no_second_node_may_stop_until_the_first_is_back_in_sync() {
         let bootstrap = Cluster::bootstrap(ports);
         format!("{bootstrap}\n{LISTENER}\ndefault.replication.factor=3\nmin.insync.replicas=2")
     });
-    let voters = cluster.initial_controllers();
-    cluster.format_all(&[
-        "--cluster-id",
-        &random_id(),
-        "--initial-controllers",
-        &voters,
-    ]);
-    cluster.start(&[0, 1, 2]);
-    wait_for("all brokers are known", || {
+    cluster.start_as_voters();
+    wait_until("all brokers are known", || {
         let created = cluster.command(0, &["topic", "create", "orders"]);
-        created.status.success().then_some(())
+        created.status.success()
     });
 
     let nodes = [0, 1, 2].map(|index| Monitored::of(cluster.server(index)));
@@ -241,7 +229,7 @@ fn on_secured_nodes_metrics_need_describe_on_the_cluster_and_health_names_no_top
         command
             .args(line.split(' '))
             .args(["-b", &cluster.address(1)]);
-        succeed(command.env("MILENA_COMMAND_CONFIG", &admin));
+        command.env("MILENA_COMMAND_CONFIG", &admin).succeed();
     }
 
     let [controller, broker] = [0, 1].map(|index| Monitored::of(cluster.server(index)));
@@ -265,7 +253,7 @@ fn on_secured_nodes_metrics_need_describe_on_the_cluster_and_health_names_no_top
     // A wrong password at the listener for clients is counted.
     fs::write(&admin, login.replace("admin-pw", "guess")).unwrap();
     let mut guess = milena(&["topic", "list", "-b", &cluster.address(1)]);
-    let guessed = guess.env("MILENA_COMMAND_CONFIG", &admin).output().unwrap();
+    let guessed = guess.env("MILENA_COMMAND_CONFIG", &admin).feed("");
     assert!(!guessed.status.success());
 
     let failed = "kafka_server_socket_server_metrics_failed_authentication_total";
@@ -296,11 +284,10 @@ fn the_expiry_of_a_certificate_follows_its_file() {
             "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=node \
              -days {days} -keyout key -out certificate"
         );
-        succeed(
-            foreign("openssl", "openssl")
-                .args(line.split(' '))
-                .current_dir(folder),
-        );
+        foreign("openssl", "openssl")
+            .args(line.split(' '))
+            .current_dir(folder)
+            .succeed();
 
         let parts = ["key", "certificate"].map(|name| fs::read(folder.join(name)).unwrap());
         fs::write(folder.join("node.pem"), parts.concat()).unwrap();

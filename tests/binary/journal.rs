@@ -8,7 +8,7 @@ use milena_log::journal::{JOURNAL, is_marker};
 
 use crate::support::journal::{freeze_with_entry, has_marker, oldest_entry, segment_of, thaw};
 use crate::support::session::Session;
-use crate::support::{ANY_PORT, Scratch, Server};
+use crate::support::{Scratch, assert_contains};
 
 const TOPIC: &str = "busy";
 
@@ -25,8 +25,7 @@ fn write_and_freeze(session: &Session, written: &mut String) -> Entry {
 
 /// Starts a node on `data`, and checks that it serves exactly what was `written`.
 fn restart(data: Scratch, arguments: &[&str], written: &str) -> Session {
-    let server = Server::start(data.path(), ANY_PORT, arguments);
-    let session = Session { server, data };
+    let session = Session::on(data, arguments);
 
     let served = session.succeed(&["consume", TOPIC, "--from", "beginning", "--exit"], b"");
     assert_eq!(served, written);
@@ -62,7 +61,7 @@ fn the_journal_is_replayed_missed_emptied_and_switched_off() {
     session.server.terminate();
     let (status, log) = session.server.ended();
     assert!(status.success(), "{log}");
-    assert!(log.contains("`.milena-journal` is missing"), "{log}");
+    assert_contains(&log, "`.milena-journal` is missing");
     assert!(!has_marker(&data, &entry));
     assert_eq!(oldest_entry(&data), None);
 
@@ -102,8 +101,5 @@ fn records_that_cannot_be_replayed_are_reported_with_their_offsets() {
     let session = restart(session.data, &[], &left);
     session.server.terminate();
     let (_, log) = session.server.ended();
-    assert!(
-        log.contains(&format!("at offsets {first} to {last}:")),
-        "{log}"
-    );
+    assert_contains(&log, &format!("at offsets {first} to {last}:"));
 }

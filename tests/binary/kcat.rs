@@ -3,10 +3,8 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{Read, Write};
-use std::net::TcpStream;
-use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::io::Write;
+use std::process::{Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
@@ -16,25 +14,10 @@ use milena_types::{
     ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp,
 };
 
-use crate::support::{ANY_PORT, PATIENCE, Scratch, Server, book, foreign, free_port, milena};
+use crate::support::{Ask, Run, Scratch, Server, book, foreign, free_port, rpc, stderr, stdout};
 
 fn kcat(address: &str, arguments: &[&str]) -> Command {
-    let mut command = foreign("kcat", "kcat");
-    command
-        .args(["-b", address, "-E"])
-        .args(arguments)
-        .stdin(Stdio::null());
-    command
-}
-
-fn succeed(mut command: Command) -> Output {
-    let output = command.output().expect("kcat runs");
-    assert!(
-        output.status.success(),
-        "{command:?}: {}",
-        String::from_utf8_lossy(&output.stderr)
-    );
-    output
+    crate::support::kcat(address, &[&["-E"], arguments].concat())
 }
 
 /// The lines of the book that kcat sends. It skips empty ones.
@@ -47,33 +30,30 @@ fn lines_sent() -> Vec<String> {
 }
 
 fn consume(address: &str, topic: &str) -> Vec<String> {
-    let output = succeed(kcat(
+    let output = kcat(
         address,
         &["-C", "-t", topic, "-p", "0", "-o", "beginning", "-e", "-q"],
-    ));
-    String::from_utf8(output.stdout)
-        .expect("the book is UTF-8")
-        .lines()
-        .map(str::to_owned)
-        .collect()
+    )
+    .succeed();
+    output.lines().map(str::to_owned).collect()
 }
 
 #[test]
 fn a_book_can_be_written_and_read_with_every_codec() {
     let data = Scratch::new("codecs");
-    let server = Server::start(data.path(), ANY_PORT, &[]);
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/data/opticks.txt");
-    let file = file.to_str().expect("the path is UTF-8");
+    let server = Server::with(data.path(), &[]);
+
     let sent = lines_sent();
     assert!(sent.len() > 8000, "the book has its lines");
 
     let mut stored = BTreeMap::new();
     for codec in ["none", "gzip", "snappy", "lz4", "zstd"] {
         let topic = format!("book-{codec}");
-        succeed(kcat(
+        kcat(
             &server.address,
-            &["-P", "-t", &topic, "-p", "0", "-z", codec, "-l", file],
-        ));
+            &["-P", "-t", &topic, "-p", "0", "-z", codec],
+        )
+        .succeed_with(book());
         assert!(
             consume(&server.address, &topic) == sent,
             "{codec}: the lines are identical and in order"
@@ -100,9 +80,8 @@ fn a_book_can_be_written_and_read_with_every_codec() {
 #[test]
 fn kcat_reads_batches_that_the_broker_has_recompressed() {
     let data = Scratch::new("stored-codecs");
-    let server = Server::start(data.path(), ANY_PORT, &[]);
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/data/opticks.txt");
-    let file = file.to_str().expect("the path is UTF-8");
+    let server = Server::with(data.path(), &[]);
+
     let sent = lines_sent();
 
     for (codec, level) in [
@@ -118,17 +97,16 @@ fn kcat_reads_batches_that_the_broker_has_recompressed() {
         let arguments = [
             "topic", "create", &topic, "--set", &stored_as, "--set", level,
         ];
-        succeed(milena(
-            &[&arguments[..], &["--bootstrap", &server.address]].concat(),
-        ));
+        server.command(&arguments).succeed();
 
         // kcat sends gzip, but snappy if the topic uses gzip, because the broker would not
         // recompress the batches
         let from = if codec == "gzip" { "snappy" } else { "gzip" };
-        succeed(kcat(
+        kcat(
             &server.address,
-            &["-P", "-t", &topic, "-p", "0", "-z", from, "-l", file],
-        ));
+            &["-P", "-t", &topic, "-p", "0", "-z", from],
+        )
+        .succeed_with(book());
         assert!(
             consume(&server.address, &topic) == sent,
             "{codec} {level}: the same lines, in order"
@@ -227,68 +205,16 @@ fn a_plain_producer_loses_no_acknowledged_record_after_kills() {
     );
 }
 
-/// Sends `records` unchanged to partition 0 of `topic`, and returns the error code. It uses Produce
-/// version 8, the last one before flexible versions, without a client id and a transaction.
-fn produce_raw(stream: &mut TcpStream, topic: &str, records: &[u8]) -> ErrorCode {
-    const TO_CODE: usize = 4 + 4 + 2 + 4 + 4;
-
-    let name = [&(topic.len() as i16).to_be_bytes()[..], topic.as_bytes()].concat();
-    let parts: [&[u8]; 7] = [
-        &[
-            0, 0, 0, 8, 0, 0, 0, 7, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0, 0, 0x27, 0x10,
-        ],
-        &1i32.to_be_bytes(),
-        &name,
-        &1i32.to_be_bytes(),
-        &0i32.to_be_bytes(),
-        &(records.len() as i32).to_be_bytes(),
-        records,
-    ];
-    let request = parts.concat();
-    let framed = [&(request.len() as i32).to_be_bytes()[..], &request].concat();
-    stream
-        .write_all(&framed)
-        .expect("the connection takes a request");
-
-    let mut len = [0; 4];
-    stream
-        .read_exact(&mut len)
-        .expect("the connection is answered");
-
-    let mut reply = vec![0; u32::from_be_bytes(len) as usize];
-    stream
-        .read_exact(&mut reply)
-        .expect("the whole reply comes");
-    assert_eq!(
-        reply[..4],
-        [0, 0, 0, 7],
-        "the reply has the request's correlation id"
-    );
-
-    let code = reply[TO_CODE + topic.len()..]
-        .first_chunk()
-        .expect("the error code follows the topic and partition");
-    ErrorCode::from_wire(i16::from_be_bytes(*code)).expect("a known error code")
-}
-
 #[test]
 fn kcat_can_read_all_unusual_batches_that_the_broker_accepts() {
     let data = Scratch::new("shapes");
-    let server = Server::start(data.path(), ANY_PORT, &[]);
-    succeed(milena(&[
-        "topic",
-        "create",
-        "shapes",
-        "--set",
-        "retention.ms=-1",
-        "--bootstrap",
-        &server.address,
-    ]));
+    let server = Server::with(data.path(), &[]);
+    server
+        .command(&["topic", "create", "shapes", "--set", "retention.ms=-1"])
+        .succeed();
 
-    let mut stream = TcpStream::connect(&server.address).expect("it listens");
-    stream
-        .set_read_timeout(Some(PATIENCE))
-        .expect("a timeout can be set");
+    let host = crate::support::host();
+    let client = rpc::connect(&host, &server.address, "shapes");
 
     let mut batches = Vec::new();
     for (name, codec, count, payload) in [
@@ -322,7 +248,10 @@ fn kcat_can_read_all_unusual_batches_that_the_broker_accepts() {
     let mut taken = Vec::new();
     let mut refused = 0;
     for (name, count, batch) in &batches {
-        match produce_raw(&mut stream, "shapes", batch) {
+        let request = rpc::produce("shapes", bytes::Bytes::copy_from_slice(batch));
+        let reply = host.block_on(client.answer_at(8, &request));
+        let code = reply.responses[0].partition_responses[0].error_code;
+        match ErrorCode::from_wire(code).expect("a known error code") {
             ErrorCode::None => taken.extend((0..*count).map(|_| name)),
             code => {
                 assert_eq!(code, ErrorCode::InvalidRecord, "{name}");
@@ -347,7 +276,7 @@ fn kcat_can_read_all_unusual_batches_that_the_broker_accepts() {
         .stdin(Stdio::null())
         .output()
         .expect("kcat runs");
-    let read = String::from_utf8(output.stdout).expect("offsets are digits");
+    let read = stdout(&output);
     let offsets: Vec<String> = (0..taken.len()).map(|offset| offset.to_string()).collect();
     let read: Vec<&str> = read.lines().collect();
     let passed = read
@@ -361,7 +290,7 @@ fn kcat_can_read_all_unusual_batches_that_the_broker_accepts() {
         taken.len(),
         "kcat stops at {:?}: {}",
         taken.get(passed),
-        String::from_utf8_lossy(&output.stderr)
+        stderr(&output)
     );
 
     assert_eq!(read.len(), taken.len(), "no record is read twice");
@@ -424,22 +353,8 @@ fn transactions(base: i64) -> Vec<u8> {
 #[test]
 fn read_committed_consumers_do_not_see_aborted_or_open_transactions() {
     let data = Scratch::new("transactions");
-    let server = Server::start(data.path(), ANY_PORT, &[]);
-    let file = data.path().join("line");
-    fs::write(&file, "alone\n").expect("the folder is ours");
-
-    succeed(kcat(
-        &server.address,
-        &[
-            "-P",
-            "-t",
-            "t",
-            "-p",
-            "0",
-            "-l",
-            file.to_str().expect("UTF-8"),
-        ],
-    ));
+    let server = Server::with(data.path(), &[]);
+    kcat(&server.address, &["-P", "-t", "t", "-p", "0"]).succeed_with("alone\n");
 
     server.kill();
 
@@ -450,7 +365,7 @@ fn read_committed_consumers_do_not_see_aborted_or_open_transactions() {
     )
     .expect("the folder is ours");
 
-    let server = Server::start(data.path(), ANY_PORT, &[]);
+    let server = Server::with(data.path(), &[]);
     let read = |isolation: &str| {
         let isolation = format!("isolation.level={isolation}");
         let ends = [
@@ -466,12 +381,8 @@ fn read_committed_consumers_do_not_see_aborted_or_open_transactions() {
             "-X",
             &isolation,
         ];
-        let output = succeed(kcat(&server.address, &ends));
-        String::from_utf8(output.stdout)
-            .expect("UTF-8")
-            .lines()
-            .map(str::to_owned)
-            .collect::<Vec<_>>()
+        let output = kcat(&server.address, &ends).succeed();
+        output.lines().map(str::to_owned).collect::<Vec<_>>()
     };
 
     assert_eq!(
@@ -483,14 +394,8 @@ fn read_committed_consumers_do_not_see_aborted_or_open_transactions() {
     let offset_at = |time: &str, isolation: &str| {
         let isolation = format!("isolation.level={isolation}");
         let asked = format!("t:0:{time}");
-        let output = succeed(kcat(
-            &server.address,
-            &["-Q", "-t", &asked, "-X", &isolation],
-        ));
-        String::from_utf8(output.stdout)
-            .expect("UTF-8")
-            .trim()
-            .to_owned()
+        let output = kcat(&server.address, &["-Q", "-t", &asked, "-X", &isolation]).succeed();
+        output.trim().to_owned()
     };
 
     // one line, two aborted records with their marker, one committed record with its marker: the

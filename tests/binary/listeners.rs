@@ -6,30 +6,21 @@ use std::io::ErrorKind;
 use std::net::{TcpListener, TcpStream};
 
 use milena_host::Host;
-use milena_rpc::RpcClient;
 use milena_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use milena_wire::messages::metadata_request::MetadataRequest;
 
-use crate::support::cluster::{Cluster, free_ports, random_id, wait_for};
-use crate::support::{Scratch, Server, host, milena};
+use crate::support::cluster::{Cluster, free_ports, random_id};
+use crate::support::{Ask, Run, Scratch, Server, host, milena, rpc, stdout, wait_until};
 
 const TOPIC: &str = "by-any-listener";
 
 /// The ids and addresses of the brokers for a client of the listener at `address`, from Metadata
 /// and from DescribeCluster.
 fn brokers(host: &Host, address: &str) -> Vec<(i32, String)> {
-    let (name, port) = address.rsplit_once(':').expect("host:port");
-    let port = port.parse().expect("a port");
-    let runtime = host.runtime();
+    let client = rpc::connect(host, address, "listeners-test");
     host.block_on(async {
-        let client = RpcClient::connect(&runtime, name, port, "listeners-test")
-            .await
-            .expect("it listens");
         let listed = async || -> Vec<(i32, String)> {
-            let told = client
-                .call(&MetadataRequest::default())
-                .await
-                .expect("it answers");
+            let told = client.answer(&MetadataRequest::default()).await;
             told.brokers
                 .iter()
                 .map(|broker| (broker.node_id, format!("{}:{}", broker.host, broker.port)))
@@ -38,10 +29,7 @@ fn brokers(host: &Host, address: &str) -> Vec<(i32, String)> {
 
         loop {
             let found = listed().await;
-            let told = client
-                .call(&DescribeClusterRequest::default())
-                .await
-                .expect("it answers");
+            let told = client.answer(&DescribeClusterRequest::default()).await;
             let described = told
                 .brokers
                 .iter()
@@ -110,18 +98,9 @@ fn a_client_gets_the_addresses_of_the_listener_that_it_uses() {
     );
     assert_eq!(brokers(&host, &inner), [(1, inner.clone())]);
 
-    let created = milena(&["topic", "create", TOPIC, "-b", &outer])
-        .output()
-        .expect("it runs");
-    assert!(
-        created.status.success(),
-        "{}",
-        String::from_utf8_lossy(&created.stderr)
-    );
-    let described = milena(&["topic", "list", "-b", &inner])
-        .output()
-        .expect("it runs");
-    assert!(String::from_utf8_lossy(&described.stdout).contains(TOPIC));
+    milena(&["topic", "create", TOPIC, "-b", &outer]).succeed();
+    let described = milena(&["topic", "list", "-b", &inner]).feed("");
+    assert!(stdout(&described).contains(TOPIC));
     assert!(server.stop().success());
 }
 
@@ -148,17 +127,10 @@ fn brokers_replicate_over_the_listener_between_them() {
             )
         },
     );
-    let voters = cluster.initial_controllers();
-    cluster.format_all(&[
-        "--cluster-id",
-        &random_id(),
-        "--initial-controllers",
-        &voters,
-    ]);
-    cluster.start(&[0, 1, 2]);
+    cluster.start_as_voters();
     let host = host();
-    wait_for("all brokers", || {
-        (brokers(&host, &cluster.address(0)).len() == 3).then_some(())
+    wait_until("all brokers", || {
+        brokers(&host, &cluster.address(0)).len() == 3
     });
     cluster.succeed(
         0,
@@ -174,14 +146,8 @@ fn brokers_replicate_over_the_listener_between_them() {
             "min.insync.replicas=3",
         ],
     );
-    let mut produce = milena(&["produce", TOPIC, "-b", &cluster.address(0)]);
-    let line = fs::File::open(&cluster.members[0].config).expect("it is there");
-    let produced = produce.stdin(line).output().expect("it runs");
-    assert!(
-        produced.status.success(),
-        "all three replicas have the records: {}",
-        String::from_utf8_lossy(&produced.stderr)
-    );
+    // This succeeds only if all three replicas have the record.
+    milena(&["produce", TOPIC, "-b", &cluster.address(0)]).succeed_with("a line\n");
 
     let server = cluster.server(0);
     assert_eq!(brokers(&host, &address_of(server, "CLIENTS")).len(), 3);

@@ -4,7 +4,6 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use milena_rpc::RpcClient;
 use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::incremental_alter_configs_request::{
@@ -12,7 +11,9 @@ use milena_wire::messages::incremental_alter_configs_request::{
 };
 use serde_json::Value;
 
-use crate::support::{NO_CONSOLE, Scratch, Server, Starting, free_port, host, milena};
+use crate::support::{
+    Ask, NO_CONSOLE, Run, Scratch, Server, Starting, free_port, host, milena, rpc, stderr,
+};
 
 const CLIENT_ID: &str = "two\nlines \"quoted\" \u{1b}[2J";
 
@@ -58,11 +59,8 @@ fn alter(port: u16, changes: &[(i8, &str, &str, &str)]) -> Vec<(i8, i16)> {
     }
 
     let host = host();
-    let runtime = host.runtime();
-    let response = host.block_on(async {
-        let client = RpcClient::connect(&runtime, "127.0.0.1", port, CLIENT_ID).await;
-        client.unwrap().call(&request).await.unwrap()
-    });
+    let client = rpc::connect(&host, &format!("127.0.0.1:{port}"), CLIENT_ID);
+    let response = host.block_on(client.answer(&request));
 
     let results = response.responses.iter();
     results
@@ -71,8 +69,8 @@ fn alter(port: u16, changes: &[(i8, &str, &str, &str)]) -> Vec<(i8, i16)> {
 }
 
 fn loggers(server: &Server, arguments: &[&str]) -> Vec<u8> {
-    let mut command = milena(&["cluster", "loggers", "1", "-b", &server.address]);
-    let output = command.args(arguments).output().unwrap();
+    let mut command = server.command(&["cluster", "loggers", "1"]);
+    let output = command.args(arguments).feed("");
     assert!(output.status.success(), "{output:?}");
     output.stdout
 }
@@ -145,9 +143,9 @@ fn a_flood_of_warnings_is_counted_in_json() {
 fn a_failed_start_is_a_json_line_and_an_unknown_format_is_refused() {
     let errors = |format| {
         let mut command = milena(&["serve", NO_CONSOLE, "--set", "num.partitions=many"]);
-        let output = command.env("MILENA_LOG_FORMAT", format).output().unwrap();
+        let output = command.env("MILENA_LOG_FORMAT", format).feed("");
         assert_eq!(output.status.code(), Some(1));
-        String::from_utf8(output.stderr).unwrap()
+        stderr(&output)
     };
 
     let lines = json_lines(&errors("json"));

@@ -1,12 +1,12 @@
 //! Tests of `milena cluster roll`, `drain` and `balance` with real processes.
 
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader};
 use std::process::{Child, Stdio};
 
 use serde_json::Value;
 
 use crate::support::cluster::{Cluster, random_id, wait_for};
-use crate::support::milena;
+use crate::support::{Run, assert_contains, milena, stderr, wait_until};
 
 /// A running cluster: the controller 1, and the brokers 2 to 4.
 fn three_brokers(name: &str) -> Cluster {
@@ -28,7 +28,7 @@ fn succeed(cluster: &Cluster, line: &str) -> String {
 fn refused_roll(cluster: &Cluster, options: &[&str]) -> String {
     let output = cluster.command(1, &[&["cluster", "roll"], options].concat());
     assert!(!output.status.success(), "{output:?}");
-    String::from_utf8_lossy(&output.stderr).into_owned()
+    stderr(&output)
 }
 
 fn parsed(line: &str) -> Value {
@@ -42,7 +42,7 @@ fn a_roll_restarts_each_node_and_stops_before_it_does_harm() {
     succeed(&cluster, "topic alter orders --set min.insync.replicas=2");
 
     let said = refused_roll(&cluster, &[]);
-    assert!(said.contains("node 1 cannot be spared"), "{said}");
+    assert_contains(&said, "node 1 cannot be spared");
 
     let script = "echo $MILENA_NODE_ID@$MILENA_NODE_HOST; exit 7";
     let said = refused_roll(&cluster, &["--nodes=3,4", "--restart-command", script]);
@@ -54,11 +54,11 @@ fn a_roll_restarts_each_node_and_stops_before_it_does_harm() {
 
     let idle = ["--nodes=3", "--restart-command=true", "--timeout=300ms"];
     let said = refused_roll(&cluster, &idle);
-    assert!(said.contains("it has not restarted"), "{said}");
+    assert_contains(&said, "it has not restarted");
 
     cluster.stop(3);
     let said = refused_roll(&cluster, &idle);
-    assert!(said.contains("below min.insync.replicas"), "{said}");
+    assert_contains(&said, "below min.insync.replicas");
 
     // The node that is down comes first, and the active controller last.
     let mut roll = milena(&["cluster", "roll", "--json", "--allow-downtime"])
@@ -107,11 +107,11 @@ fn a_balance_fills_an_empty_broker_and_keeps_the_throttle_of_a_user() {
         &cluster,
         "cluster alter --broker 4 --unset cordoned.log.dirs",
     );
-    wait_for("the cordon is gone", || {
-        (plan(&cluster)["brokers"][2]["state"] == "running").then_some(())
+    wait_until("the cordon is gone", || {
+        plan(&cluster)["brokers"][2]["state"] == "running"
     });
     let said = succeed(&cluster, "cluster balance --execute");
-    assert!(said.contains("4 partitions move"), "{said}");
+    assert_contains(&said, "4 partitions move");
 
     let balanced = wait_for("each broker knows the result", || {
         Some(plan(&cluster)).filter(|plan| plan["moves"] == Value::Array(Vec::new()))
@@ -143,12 +143,12 @@ fn a_drain_keeps_racks_apart_at_an_old_metadata_version() {
     succeed(&cluster, "topic create orders -p 8 -r 2");
 
     let said = succeed(&cluster, "cluster drain 4 --wait");
-    assert!(said.contains("takes no new partitions"), "{said}");
+    assert_contains(&said, "takes no new partitions");
 
     // Broker 2 is the only other one in the rack of broker 4.
-    wait_for("broker 2 has each partition", || {
+    wait_until("broker 2 has each partition", || {
         let plan = parsed(&succeed(&cluster, "cluster balance --json"));
-        (plan["brokers"][1]["before"]["replicas"] == 8).then_some(())
+        plan["brokers"][1]["before"]["replicas"] == 8
     });
     cluster.stop_all();
 }
@@ -159,14 +159,8 @@ fn endless_drain(cluster: &Cluster) -> Child {
     succeed(cluster, "topic create orders -p 1 -r 1");
     succeed(cluster, "topic reassign orders --to 4 --wait");
 
-    let mut producer = milena(&["produce", "orders", "-b", &address])
-        .stdin(Stdio::piped())
-        .spawn()
-        .expect("the built binary starts");
     let records = ("x".repeat(100_000) + "\n").repeat(100);
-    let input = producer.stdin.as_mut().expect("it is piped");
-    input.write_all(records.as_bytes()).expect("it reads");
-    assert!(producer.wait().expect("it ends").success());
+    milena(&["produce", "orders", "-b", &address]).succeed_with(records);
 
     let drain = milena(&[
         "cluster",
@@ -179,9 +173,9 @@ fn endless_drain(cluster: &Cluster) -> Child {
     ])
     .spawn()
     .expect("the built binary starts");
-    wait_for("the throttle is set", || {
+    wait_until("the throttle is set", || {
         let settings = succeed(cluster, "cluster settings");
-        settings.contains("throttled.rate").then_some(())
+        settings.contains("throttled.rate")
     });
     drain
 }
@@ -196,8 +190,8 @@ fn a_balance_removes_a_throttle_only_after_its_command_has_ended() {
     drain.kill().expect("it can be killed");
     drain.wait().expect("it ends");
 
-    let said = String::from_utf8_lossy(&refused.stderr);
-    assert!(said.contains("another command is moving"), "{said}");
+    let said = stderr(&refused);
+    assert_contains(&said, "another command is moving");
     assert!(succeed(&cluster, "cluster settings").contains("throttled.rate"));
     assert!(succeed(&cluster, "topic settings orders").contains("0:4"));
 

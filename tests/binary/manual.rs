@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::support::{PATIENCE, Scratch, Server, Starting, free_port};
+use crate::support::{PATIENCE, Scratch, Server, Starting, entries, free_port, stdout};
 
 #[test]
 fn the_examples_of_the_readme_run() {
@@ -59,11 +59,9 @@ fn root() -> PathBuf {
 }
 
 fn pages_in(folder: &str) -> Vec<PathBuf> {
-    let entries = fs::read_dir(root().join(folder)).expect("the folder can be listed");
-    entries
-        .map(|entry| entry.expect("an entry can be read").path())
-        .filter(|path| path.extension().is_some_and(|extension| extension == "md"))
-        .collect()
+    let mut pages = entries(root().join(folder));
+    pages.retain(|path| path.extension().is_some_and(|extension| extension == "md"));
+    pages
 }
 
 /// Runs the pages side by side, because they mostly wait.
@@ -140,7 +138,7 @@ fn run_to_its_end(example: &Example, ports: &Ports, directory: &Path) {
     let deadline = Instant::now() + PATIENCE;
     loop {
         let result = shell.output().expect("the shell runs");
-        let output = String::from_utf8_lossy(&result.stdout);
+        let output = stdout(&result);
         let has_failed = !result.status.success();
         if has_failed == must_fail && has_lines(&output, shown) {
             return;

@@ -7,7 +7,7 @@ use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use crate::support::{PATIENCE, Scratch, Server, Starting, foreign, milena};
+use crate::support::{PATIENCE, Run, Scratch, Server, Starting};
 
 const LIMIT: usize = 256;
 /// What `LIMIT` leaves for the connections of clients.
@@ -31,20 +31,9 @@ fn start(data: &Path, settings: &[&str]) -> Server {
 
 /// Runs kcat on the topic with `input`, and returns what it prints.
 fn kcat(server: &Server, arguments: &[&str], input: &str) -> String {
-    let mut kcat = foreign("kcat", "kcat")
-        .args(["-b", &server.address, "-t", "many"])
+    crate::support::kcat(&server.address, &["-t", "many"])
         .args(arguments)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .expect("it runs");
-    let mut stdin = kcat.stdin.take().expect("stdin is piped");
-    stdin.write_all(input.as_bytes()).expect("it reads");
-    drop(stdin);
-
-    let output = kcat.wait_with_output().expect("it ends");
-    assert!(output.status.success(), "kcat {arguments:?}");
-    String::from_utf8(output.stdout).expect("it prints UTF-8")
+        .succeed_with(input)
 }
 
 /// The records of the topic as `key:value`, sorted, and the number of partitions that have any.
@@ -82,11 +71,10 @@ fn is_served(stream: &mut TcpStream, client_id: &str) -> bool {
 fn more_partitions_than_open_files_are_written_and_read_and_survive_a_kill() {
     let data = Scratch::new("open-files");
     let server = start(data.path(), &[]);
-    let created = milena(&["topic", "create", "many", "-b", &server.address])
+    server
+        .command(&["topic", "create", "many"])
         .args(["--partitions", &PARTITIONS.to_string()])
-        .output()
-        .expect("it runs");
-    assert!(created.status.success(), "{created:?}");
+        .succeed();
 
     let mut records: Vec<String> = (0..RECORDS).map(|key| format!("{key}:v{key}")).collect();
     records.sort();

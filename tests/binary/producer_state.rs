@@ -2,17 +2,12 @@
 
 use milena_batch::{BatchBuilder, Compression};
 use milena_host::Host;
-use milena_rpc::RpcClient;
 use milena_types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Sequence};
-use milena_wire::messages::produce_request::{
-    PartitionProduceData, ProduceRequest, TopicProduceData,
-};
-use milena_wire::{Records, Str};
 use serde_json::Value;
 
 use crate::support::cluster::wait_for;
 use crate::support::session::Session;
-use crate::support::{ANY_PORT, Server, host};
+use crate::support::{host, rpc, wait_until};
 
 #[test]
 fn only_new_producers_of_the_careless_client_must_wait() {
@@ -44,8 +39,7 @@ fn only_new_producers_of_the_careless_client_must_wait() {
     // The entries that a start loads count too, so the client does not get the whole budget again.
     let Session { server, data } = session;
     server.kill();
-    let server = Server::start(data.path(), ANY_PORT, &budget);
-    let session = Session { server, data };
+    let session = Session::on(data, &budget);
     let send = |client_id: &str, id, sequence| produce(&host, &session, client_id, id, sequence);
     wait_for("the partition has a leader", || send("shop", 200, 1).ok());
     let refusal = (100..119).find_map(|id| send(&format!("careless-{id}"), id, 0).err());
@@ -55,11 +49,9 @@ fn only_new_producers_of_the_careless_client_must_wait() {
     session.succeed(&["topic", "create", "t"], b"");
     wait_for("the topic is back", || send("careless-22", 300, 0).ok());
     let mut new_ids = 301..;
-    wait_for("the entries are freed", || {
+    wait_until("the entries are freed", || {
         let mut burst = new_ids.by_ref().take(5);
-        burst
-            .all(|id| send("careless-22", id, 0).is_ok())
-            .then_some(())
+        burst.all(|id| send("careless-22", id, 0).is_ok())
     });
 }
 
@@ -72,9 +64,7 @@ fn produce(
     sequence: i32,
 ) -> Result<i64, i16> {
     let runtime = host.runtime();
-    let (address, port) = session.server.address.rsplit_once(':').unwrap();
-    let connecting = RpcClient::connect(&runtime, address, port.parse().unwrap(), client_id);
-    let client = host.block_on(connecting).unwrap();
+    let client = rpc::connect(host, &session.server.address, client_id);
 
     let mut batch = BatchBuilder::new(Compression::None).producer(
         ProducerId(producer_id),
@@ -82,19 +72,7 @@ fn produce(
         Sequence(sequence),
     );
     batch.append(runtime.clock.wall(), None, Some(b"value"), &[]);
-    let request = ProduceRequest {
-        acks: -1,
-        timeout_ms: 30_000,
-        topic_data: vec![TopicProduceData {
-            name: Str::from("t"),
-            partition_data: vec![PartitionProduceData {
-                records: Some(Records::from(batch.build(Offset(0)))),
-                ..Default::default()
-            }],
-            ..Default::default()
-        }],
-        ..Default::default()
-    };
+    let request = rpc::produce("t", batch.build(Offset(0)));
 
     let reply = host.block_on(client.call_at(11, &request)).unwrap();
     let answer = &reply.responses[0].partition_responses[0];

@@ -3,14 +3,13 @@
 use std::time::Duration;
 
 use milena_client::{
-    AcknowledgeError, Client, ClientConfig, ErrorCode, ShareConsumer, ShareConsumerConfig,
-    ShareRecord,
+    AcknowledgeError, Client, ErrorCode, ShareConsumer, ShareConsumerConfig, ShareRecord,
 };
 use serde_json::{Value, json};
 
 use crate::support::cluster::wait_for;
 use crate::support::session::Session;
-use crate::support::{PATIENCE, Scratch, Server, free_port, host};
+use crate::support::{PATIENCE, Scratch, Server, assert_contains, free_port, host, rpc};
 
 const SERVER: [&str; 8] = [
     "--set",
@@ -60,8 +59,7 @@ fn queue(name: &str, settings: &[&str], jobs: &str) -> Session {
 
 fn with_client(session: &Session, test: impl AsyncFnOnce(&Client)) {
     let host = host();
-    let bootstrap = vec![session.server.address.parse().expect("it is an address")];
-    let client = Client::new(&host.runtime(), bootstrap, ClientConfig::default());
+    let client = rpc::client(&host, &session.server.address);
     let finished = host.block_on(async { host.runtime().timeout(PATIENCE, test(&client)).await });
     finished.expect("no call waits for ever");
 }
@@ -165,7 +163,7 @@ fn a_single_node_writes_dead_letters_without_a_permission_of_its_own() {
         "--json",
     ];
     let letter = session.succeed(&letters, b"");
-    assert!(letter.contains("Offset rejected by client."), "{letter}");
+    assert_contains(&letter, "Offset rejected by client.");
 }
 
 /// Rejects the first job, and leaves the group.
@@ -199,7 +197,7 @@ fn dead_letters_give_no_access_that_the_acls_deny() {
     succeed(&session, "acl allow bob --operation write --topic dlq.bob");
     let redirect = "--set=errors.deadletterqueue.topic.name=dlq.bob";
     let said = session.fail(&["group", "alter", "workers", redirect]);
-    assert!(said.contains("needs WRITE permission"), "{said}");
+    assert_contains(&said, "needs WRITE permission");
 
     // All other users may still alter the group, and read its letters.
     succeed(
@@ -224,7 +222,7 @@ fn a_new_leader_writes_dead_letters_although_nobody_fetches() {
 
     succeed(&session, CREATE_LETTERS);
     let letter = first_letter(&session);
-    assert!(letter.contains("inherited"), "{letter}");
+    assert_contains(&letter, "inherited");
 }
 
 #[test]
@@ -255,7 +253,7 @@ fn a_damaged_batch_does_not_stop_a_group_that_orders_by_key() {
         assert_eq!(job.offset.get(), 1);
     });
     let letter = first_letter(&session);
-    assert!(letter.contains("delivery count"), "{letter}");
+    assert_contains(&letter, "delivery count");
 }
 
 #[test]
@@ -313,8 +311,7 @@ fn a_consumer_goes_on_after_a_crash_of_the_broker() {
     fill(&session, &[], "a:1\nb:2\nc:3\n");
 
     let host = host();
-    let bootstrap = vec![session.server.address.parse().expect("it is an address")];
-    let client = Client::new(&host.runtime(), bootstrap, ClientConfig::default());
+    let client = rpc::client(&host, &session.server.address);
     let mut worker = worker(&client);
     let unfinished = host.block_on(async {
         let unfinished = expect(&mut worker, 0, 1).await;
@@ -386,9 +383,9 @@ fn the_commands_read_show_reset_and_delete_a_share_group() {
     assert_eq!(session.succeed(&read, b""), "4\n");
 
     let said = session.fail(&[&CONSUME[..], &["--from", "beginning"]].concat());
-    assert!(said.contains("share.auto.offset.reset"), "{said}");
+    assert_contains(&said, "share.auto.offset.reset");
     let said = session.fail(&["group", "delete", "workers", "--topic", "jobs:0"]);
-    assert!(said.contains("only whole topics"), "{said}");
+    assert_contains(&said, "only whole topics");
 
     session.succeed(&["group", "delete", "workers", "--topic", "jobs"], b"");
     assert_eq!(
@@ -397,5 +394,5 @@ fn the_commands_read_show_reset_and_delete_a_share_group() {
     );
     session.succeed(&["group", "delete", "workers"], b"");
     let said = session.fail(&["group", "describe", "workers"]);
-    assert!(said.contains("there is no group"), "{said}");
+    assert_contains(&said, "there is no group");
 }

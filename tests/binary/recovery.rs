@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use crate::support::cluster::{Cluster, random_id, wait_for};
-use crate::support::{Scratch, Server, milena};
+use crate::support::cluster::{Cluster, random_id};
+use crate::support::{Run, Scratch, Server, assert_contains, milena, stderr, wait_until};
 
 /// Runs a step on the node at `index`. Returns its output, or its error.
 fn recover(
@@ -15,40 +15,25 @@ fn recover(
 ) -> Result<String, String> {
     let mut command = milena(&["cluster", "recover"]);
     command.args(step).arg(surveys).arg("--config");
-    let output = command
-        .arg(&cluster.members[index].config)
-        .output()
-        .unwrap();
-    if output.status.success() {
-        Ok(String::from_utf8(output.stdout).unwrap())
-    } else {
-        Err(String::from_utf8(output.stderr).unwrap())
-    }
+    command.arg(&cluster.members[index].config).outcome("")
 }
 
 #[track_caller]
 fn assert_refused(result: Result<String, String>, words: &str) {
     let error = result.unwrap_err();
-    assert!(error.contains(words), "{error}");
+    assert_contains(&error, words);
 }
 
 /// Surveys node 1, and returns the id of the plan without the others.
 fn survey_and_plan(cluster: &Cluster, surveys: &Path) -> String {
     recover(cluster, 0, surveys, &["survey"]).unwrap();
     let mut command = milena(&["cluster", "recover", "plan", "--lost=2,3"]);
-    let said = String::from_utf8(command.arg(surveys).output().unwrap().stdout).unwrap();
+    let said = String::from_utf8(command.arg(surveys).feed("").stdout).unwrap();
     said.split_once("Plan ").unwrap().1[..8].to_owned()
 }
 
-fn produce(cluster: &Cluster, scratch: &Scratch, line: &str) {
-    let input = scratch.path().join("input");
-    fs::write(&input, line).unwrap();
-    let mut command = milena(&["produce", "orders", "-b", &cluster.address(0)]);
-    let output = command
-        .stdin(fs::File::open(input).unwrap())
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{output:?}");
+fn produce(cluster: &Cluster, line: &str) {
+    milena(&["produce", "orders", "-b", &cluster.address(0)]).succeed_with(line);
 }
 
 #[test]
@@ -76,7 +61,7 @@ fn one_voter_of_three_goes_on_and_the_others_cannot_return() {
             "--set=milena.deletion.protection=true",
         ],
     );
-    produce(&cluster, &scratch, "one\n");
+    produce(&cluster, "one\n");
     assert_refused(recover(&cluster, 0, surveys, &["survey"]), "in use");
 
     // A survey is worthless once its node has run again.
@@ -84,7 +69,7 @@ fn one_voter_of_three_goes_on_and_the_others_cannot_return() {
     let id = survey_and_plan(&cluster, surveys);
     let apply = ["apply", "--plan", &id, "--lost=2,3"];
     cluster.start(&[0]);
-    produce(&cluster, &scratch, "two\n");
+    produce(&cluster, "two\n");
     for id in [2, 3] {
         cluster.until_caught_up(id);
     }
@@ -118,11 +103,11 @@ fn one_voter_of_three_goes_on_and_the_others_cannot_return() {
     cluster.start(&[0]);
     for member in &cluster.members[1..] {
         let mut old = Server::begin(&member.config).started();
-        wait_for("the old voter stops", || old.has_ended().then_some(()));
+        wait_until("the old voter stops", || old.has_ended());
         let (_, said) = old.ended();
-        assert!(said.contains("has replaced"), "{said}");
+        assert_contains(&said, "has replaced");
     }
-    produce(&cluster, &scratch, "three\n");
+    produce(&cluster, "three\n");
     cluster.succeed(0, &["topic", "create", "later"]);
 
     // A late repetition must not take the node back.
@@ -132,7 +117,7 @@ fn one_voter_of_three_goes_on_and_the_others_cannot_return() {
     cluster.succeed(0, &["topic", "delete", "later"]);
 
     let deletion = cluster.command(0, &["topic", "delete", "orders"]);
-    assert!(String::from_utf8_lossy(&deletion.stderr).contains("is protected"));
+    assert!(stderr(&deletion).contains("is protected"));
     let read = cluster.succeed(0, &["consume", "orders", "--from", "beginning", "-n", "3"]);
     assert_eq!(read, "one\ntwo\nthree");
     assert!(Path::new(kept.unwrap()).join("quorum-state").exists());

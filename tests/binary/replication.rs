@@ -2,14 +2,13 @@
 //! acknowledged with acks=all survive the loss of any node, once and in order, and finally all
 //! replicas have the same bytes. The topic is also moved to other brokers while it is written.
 
-use std::fs;
 use std::io::Write;
 use std::path::Path;
 use std::process::{Child, ChildStdin, Stdio};
 use std::time::Duration;
 
-use crate::support::cluster::{Cluster, random_id, wait_for};
-use crate::support::milena;
+use crate::support::cluster::Cluster;
+use crate::support::{assert_contains, log_bytes, milena, stderr, wait_until};
 
 const TOPIC: &str = "held-by-three";
 /// How long a node stays stopped: longer than the broker session timeout.
@@ -24,50 +23,27 @@ fn three(name: &str, session_ms: u32) -> Cluster {
              replica.lag.time.max.ms=5000\nreplica.fetch.backoff.ms=200"
         )
     });
-    let voters = cluster.initial_controllers();
-    cluster.format_all(&[
-        "--cluster-id",
-        &random_id(),
-        "--initial-controllers",
-        &voters,
-    ]);
-    cluster.start(&[0, 1, 2]);
+    cluster.start_as_voters();
 
-    wait_for("a topic on all three", || {
-        let create = [
-            "topic",
-            "create",
-            TOPIC,
-            "-p",
-            "1",
-            "-r",
-            "3",
-            "--set",
-            "min.insync.replicas=2",
-        ];
-        let created = cluster.command(0, &create);
-        let said = String::from_utf8_lossy(&created.stderr).into_owned();
-        (created.status.success() || said.contains("already exists")).then_some(())
-    });
+    let create = [
+        "topic",
+        "create",
+        TOPIC,
+        "-p",
+        "1",
+        "-r",
+        "3",
+        "--set",
+        "min.insync.replicas=2",
+    ];
+    cluster.insist(0, &create, "already exists");
 
     cluster
 }
 
 /// The batches of the topic in a node's directory.
 fn log(data: &Path) -> Vec<u8> {
-    let dir = data.join(format!("{TOPIC}-0"));
-    let mut files: Vec<_> = fs::read_dir(&dir)
-        .into_iter()
-        .flatten()
-        .flatten()
-        .map(|entry| entry.path())
-        .collect();
-    files.retain(|path| path.extension().is_some_and(|extension| extension == "log"));
-    files.sort();
-    files
-        .iter()
-        .flat_map(|path| fs::read(path).unwrap_or_default())
-        .collect()
+    log_bytes(&data.join(format!("{TOPIC}-0")))
 }
 
 /// A producer that writes lines through one node.
@@ -108,22 +84,18 @@ impl Writer {
     fn end(self) {
         drop(self.input);
         let ended = self.process.wait_with_output().expect("it ends");
-        assert!(
-            ended.status.success(),
-            "{}",
-            String::from_utf8_lossy(&ended.stderr)
-        );
+        assert!(ended.status.success(), "{}", stderr(&ended));
     }
 }
 
 fn until_equal(cluster: &Cluster) {
-    wait_for("all replicas have the same bytes", || {
+    wait_until("all replicas have the same bytes", || {
         let first = log(&cluster.members[0].data);
         let equal = cluster
             .members
             .iter()
             .all(|member| log(&member.data) == first);
-        (equal && !first.is_empty()).then_some(())
+        equal && !first.is_empty()
     });
 }
 
@@ -159,12 +131,11 @@ fn acknowledged_records_survive_the_loss_of_any_node() {
 #[test]
 fn a_topic_can_be_moved_while_it_is_written() {
     let mut cluster = three("moves", 9_000);
-    wait_for("node 2 knows the topic", || {
+    wait_until("node 2 knows the topic", || {
         cluster
             .command(1, &["topic", "describe", TOPIC])
             .status
             .success()
-            .then_some(())
     });
     let mut writer = Writer::start(&cluster, 0);
     let mut written = 0;
@@ -172,14 +143,14 @@ fn a_topic_can_be_moved_while_it_is_written() {
     for brokers in ["1,2", "3,2", "1,3"] {
         writer.write(written..written + 100);
         let told = cluster.succeed(1, &["topic", "reassign", TOPIC, "--to", brokers, "--wait"]);
-        assert!(told.contains("1 of 1 have arrived"), "{told}");
+        assert_contains(&told, "1 of 1 have arrived");
         writer.write(written + 100..written + 200);
         written += 200;
 
         for index in 0..3 {
             let is_to = brokers.contains(&(index + 1).to_string());
-            wait_for("exactly the selected brokers have the partition", || {
-                (holds(&cluster, index) == is_to).then_some(())
+            wait_until("exactly the selected brokers have the partition", || {
+                holds(&cluster, index) == is_to
             });
         }
     }
@@ -194,17 +165,15 @@ fn a_topic_can_be_moved_while_it_is_written() {
     );
 
     let refused = cluster.command(1, &["topic", "reassign", TOPIC, "--to", "1,9"]);
-    let said = String::from_utf8_lossy(&refused.stderr).into_owned();
+    let said = stderr(&refused);
     assert!(
         !refused.status.success() && said.contains("broker 9"),
         "{said}"
     );
     cluster.succeed(0, &["cluster", "drain", "1", "--wait"]);
-    wait_for("the drained broker is empty", || {
-        (!holds(&cluster, 0)).then_some(())
-    });
+    wait_until("the drained broker is empty", || !holds(&cluster, 0));
     let described = cluster.succeed(1, &["topic", "describe", TOPIC]);
-    assert!(described.contains("2,3"), "{described}");
+    assert_contains(&described, "2,3");
     // a drained broker gets no new partitions either (KIP-1066)
     cluster.succeed(1, &["topic", "create", "later", "-p", "6", "-r", "1"]);
     let described = cluster.succeed(1, &["topic", "describe", "later", "--json"]);

@@ -5,34 +5,16 @@ use std::fs;
 use std::io::{ErrorKind, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::Output;
+use std::process::Command;
 
 use crate::support::{
-    ANY_PORT, NO_CONSOLE, PATIENCE, Scratch, Server, contents, free_port, milena,
+    NO_CONSOLE, PATIENCE, Run, Scratch, Server, assert_contains, contents, free_port, milena,
 };
 
-fn serve(data: &Path, more: &[&str]) -> Output {
-    let mut arguments = vec![
-        "serve",
-        NO_CONSOLE,
-        "--data",
-        data.to_str().expect("the scratch path is UTF-8"),
-    ];
-    arguments.extend_from_slice(more);
-    milena(&arguments).output().expect("the built binary runs")
-}
-
-/// The one-line error of a rejected start.
-fn refusal(output: &Output) -> String {
-    assert!(!output.status.success(), "the start was rejected");
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(
-        said.trim_end().lines().count(),
-        1,
-        "the error is one line: {said}"
-    );
-    assert!(!said.contains("panicked"), "{said}");
-    said
+fn serve(data: &Path, more: &[&str]) -> Command {
+    let mut command = milena(&["serve", NO_CONSOLE, "--data"]);
+    command.arg(data).args(more);
+    command
 }
 
 #[test]
@@ -41,8 +23,9 @@ fn a_port_in_use_is_rejected_before_anything_is_written() {
     let data = scratch.path().join("data");
     let taken = TcpListener::bind("127.0.0.1:0").expect("a port is free");
     let address = taken.local_addr().expect("it has an address").to_string();
-    let said = refusal(&serve(&data, &["--listen", &address]));
-    assert!(said.contains(&address) && said.contains("in use"), "{said}");
+    let said = serve(&data, &["--listen", &address]).refusal();
+    assert_contains(&said, &address);
+    assert_contains(&said, "in use");
     assert!(!data.exists(), "no data directory was created");
 }
 
@@ -50,27 +33,19 @@ fn a_port_in_use_is_rejected_before_anything_is_written() {
 fn unknown_options_keys_and_values_are_rejected_before_anything_is_written() {
     let scratch = Scratch::new("flags");
     let data = scratch.path().join("data");
-    let unknown = serve(&data, &["--lisen", "127.0.0.1:1"]);
-    assert!(!unknown.status.success());
-    assert!(
-        String::from_utf8_lossy(&unknown.stderr).contains("--listen"),
-        "there is a suggestion"
-    );
+    let unknown = serve(&data, &["--lisen", "127.0.0.1:1"]).outcome("");
+    assert_contains(&unknown.unwrap_err(), "--listen");
 
-    let said = refusal(&serve(&data, &["--set", "num.partition=3"]));
-    assert!(
-        said.contains("num.partition") && said.contains("num.partitions"),
-        "{said}"
-    );
+    let said = serve(&data, &["--set", "num.partition=3"]).refusal();
+    assert_contains(&said, "num.partition");
+    assert_contains(&said, "num.partitions");
 
-    let said = refusal(&serve(&data, &["--set", "num.partitions=many"]));
-    assert!(
-        said.contains("num.partitions") && said.contains("many"),
-        "{said}"
-    );
+    let said = serve(&data, &["--set", "num.partitions=many"]).refusal();
+    assert_contains(&said, "num.partitions");
+    assert_contains(&said, "many");
 
-    let said = refusal(&serve(&data, &["--config", "/no/such/file.properties"]));
-    assert!(said.contains("/no/such/file.properties"), "{said}");
+    let said = serve(&data, &["--config", "/no/such/file.properties"]).refusal();
+    assert_contains(&said, "/no/such/file.properties");
     assert!(!data.exists(), "no data directory was created");
 }
 
@@ -80,8 +55,8 @@ fn a_directory_that_cannot_be_created_is_rejected() {
     let file = scratch.path().join("file");
     fs::write(&file, "a file, not a directory").expect("a file can be written");
     let address = format!("127.0.0.1:{}", free_port());
-    let said = refusal(&serve(&file.join("data"), &["--listen", &address]));
-    assert!(said.contains("file/data"), "{said}");
+    let said = serve(&file.join("data"), &["--listen", &address]).refusal();
+    assert_contains(&said, "file/data");
     assert_eq!(
         fs::read_to_string(&file).expect("it is still there"),
         "a file, not a directory"
@@ -91,11 +66,11 @@ fn a_directory_that_cannot_be_created_is_rejected() {
 #[test]
 fn a_locked_directory_is_rejected_without_changes() {
     let data = Scratch::new("locked");
-    let server = Server::start(data.path(), ANY_PORT, &[]);
+    let server = Server::with(data.path(), &[]);
     let before: Vec<PathBuf> = contents(data.path()).into_keys().collect();
     let address = format!("127.0.0.1:{}", free_port());
-    let said = refusal(&serve(data.path(), &["--listen", &address]));
-    assert!(said.contains("another process"), "{said}");
+    let said = serve(data.path(), &["--listen", &address]).refusal();
+    assert_contains(&said, "another process");
     assert_eq!(
         contents(data.path()).into_keys().collect::<Vec<_>>(),
         before
@@ -111,26 +86,19 @@ fn directories_with_other_folders_are_rejected_without_changes() {
         .expect("a file can be written");
     let before = contents(data.path());
     let address = format!("127.0.0.1:{}", free_port());
-    let said = refusal(&serve(data.path(), &["--listen", &address]));
-    assert!(said.contains("meta.properties"), "{said}");
+    let said = serve(data.path(), &["--listen", &address]).refusal();
+    assert_contains(&said, "meta.properties");
     assert_eq!(contents(data.path()), before);
 }
 
 #[test]
 fn the_directory_of_another_node_is_rejected_without_changes() {
     let data = Scratch::new("node");
-    assert!(
-        Server::start(data.path(), ANY_PORT, &["--set", "node.id=7"])
-            .stop()
-            .success()
-    );
+    assert!(Server::with(data.path(), &["node.id=7"]).stop().success());
 
     let before = contents(data.path());
     let address = format!("127.0.0.1:{}", free_port());
-    let said = refusal(&serve(
-        data.path(),
-        &["--listen", &address, "--set", "node.id=8"],
-    ));
+    let said = serve(data.path(), &["--listen", &address, "--set", "node.id=8"]).refusal();
     assert!(said.contains('7') && said.contains('8'), "{said}");
     assert_eq!(contents(data.path()), before);
 }
@@ -142,22 +110,15 @@ fn a_restarted_node_keeps_its_topics() {
     let server = Server::start(data.path(), port, &[]);
     let bootstrap = server.address.clone();
     let topic = |arguments: &[&str]| {
-        let output = milena(&["topic"])
+        milena(&["topic"])
             .args(arguments)
             .args(["-b", &bootstrap])
-            .output()
-            .expect("it runs");
-        assert!(
-            output.status.success(),
-            "{}",
-            String::from_utf8_lossy(&output.stderr)
-        );
-        String::from_utf8(output.stdout).expect("it prints UTF-8")
+            .succeed()
     };
     topic(&["create", "letters", "--partitions", "3"]);
 
     let before = topic(&["list", "--json"]);
-    assert!(before.contains("letters"), "{before}");
+    assert_contains(&before, "letters");
     assert!(server.stop().success(), "a clean shutdown has exit code 0");
     let server = Server::start(data.path(), port, &[]);
     assert_eq!(
@@ -192,7 +153,7 @@ fn ask_api_versions(stream: &mut TcpStream) {
 #[test]
 fn a_malformed_frame_closes_only_its_own_connection() {
     let data = Scratch::new("malformed");
-    let server = Server::start(data.path(), ANY_PORT, &[]);
+    let server = Server::with(data.path(), &[]);
     let connect = || {
         let stream = TcpStream::connect(&server.address).expect("it listens");
         stream

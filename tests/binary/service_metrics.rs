@@ -2,13 +2,10 @@
 //! Prometheus.
 
 use std::fs;
-use std::io::{Read, Write};
-use std::net::TcpStream;
 
 use serde_json::{Value, json};
 
-use crate::support::cluster::wait_for;
-use crate::support::{ANY_PORT, Scratch, Server, milena};
+use crate::support::{ANY_PORT, Run, Scratch, Server, http, wait_until};
 
 /// The user `ann` with the password `secret`.
 const LOGIN: &str = "Authorization: Basic YW5uOnNlY3JldA==\r\n";
@@ -50,14 +47,8 @@ impl Service {
     }
 
     fn exchange(&self, line: &str, headers: &str, body: &str) -> String {
-        let mut stream = TcpStream::connect(&self.address).unwrap();
-        let length = body.len();
-        let head = format!("{line} HTTP/1.0\r\n{headers}Content-Length: {length}");
-        write!(stream, "{head}\r\n\r\n{body}").unwrap();
-
-        let mut response = String::new();
-        stream.read_to_string(&mut response).unwrap();
-        assert!(response.starts_with("HTTP/1.0 20"), "{line}: {response}");
+        let (status, response) = http::send(&self.address, line, headers, body).unwrap();
+        assert!((200..210).contains(&status), "{line}: {status} {response}");
         response
     }
 
@@ -66,21 +57,16 @@ impl Service {
     }
 
     fn produce(&self, topic: &str, lines: &str) {
-        let file = self.folder.path().join("records");
-        fs::write(&file, lines).unwrap();
-
-        let mut command = milena(&["produce", topic, "-b", &self.node.address]);
-        let output = command.stdin(fs::File::open(file).unwrap()).output();
-        assert!(output.unwrap().status.success());
+        self.node.command(&["produce", topic]).succeed_with(lines);
     }
 
     /// Waits until the metrics have each line of `expected`. Returns them.
     fn reports(&self, expected: &str) -> String {
         let mut metrics = String::new();
         for line in expected.trim().lines().map(str::trim) {
-            wait_for(line, || {
+            wait_until(line, || {
                 metrics = self.exchange("GET /metrics", "", "");
-                metrics.lines().any(|found| found == line).then_some(())
+                metrics.lines().any(|found| found == line)
             });
         }
         metrics
@@ -188,10 +174,10 @@ fn sql_counts_the_records_of_a_query_across_a_pause() {
     );
 
     execute("PAUSE CSAS_SHARES_1;");
-    wait_for("the query has stopped", || {
+    wait_until("the query has stopped", || {
         let metrics =
             sql.reports(r#"milena_sql_query_state{query="CSAS_SHARES_1",state="paused"} 1"#);
-        (!metrics.contains("milena_sql_query_lag")).then_some(())
+        !metrics.contains("milena_sql_query_lag")
     });
 
     sql.produce("orders", "{\"amount\": 2}\n");

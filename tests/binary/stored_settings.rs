@@ -1,12 +1,8 @@
 //! Tests that topic settings stored by earlier releases are kept. An unknown or unreadable setting
 //! must not affect the other settings of a topic, or records could be deleted.
 
-use std::io::Write;
-use std::process::Stdio;
-
-use crate::support::cluster::wait_for;
 use crate::support::metadata_log::store;
-use crate::support::{ANY_PORT, Scratch, Server, milena};
+use crate::support::{ANY_PORT, Run, Scratch, Server, wait_until};
 
 /// Very short retention for topics without their own setting.
 const FORGETFUL: [&str; 6] = [
@@ -19,23 +15,7 @@ const FORGETFUL: [&str; 6] = [
 ];
 
 fn run(server: &Server, arguments: &[&str], input: &str) -> String {
-    let mut command = milena(arguments);
-    command
-        .args(["-b", &server.address])
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped());
-
-    let mut child = command.spawn().expect("the built binary runs");
-    child
-        .stdin
-        .take()
-        .expect("it is piped")
-        .write_all(input.as_bytes())
-        .expect("it reads all");
-
-    let output = child.wait_with_output().expect("it ends");
-    assert!(output.status.success(), "{arguments:?}");
-    String::from_utf8(output.stdout).expect("it prints UTF-8")
+    server.command(arguments).succeed_with(input)
 }
 
 fn read(server: &Server, topic: &str) -> String {
@@ -59,16 +39,14 @@ fn read(server: &Server, topic: &str) -> String {
 fn until_retention_ran(server: &Server) {
     for _ in 0..2 {
         run(server, &["produce", "inherits"], "soon gone\n");
-        wait_for("retention deletes", || {
-            read(server, "inherits").is_empty().then_some(())
-        });
+        wait_until("retention deletes", || read(server, "inherits").is_empty());
     }
 }
 
 #[test]
 fn records_survive_unknown_and_unreadable_settings() {
     let data = Scratch::new("stored-settings");
-    let server = Server::start(data.path(), ANY_PORT, &[]);
+    let server = Server::with(data.path(), &[]);
     let lines: String = (0..100)
         .map(|number| format!("key{number}:value{number}\n"))
         .collect();
@@ -129,8 +107,8 @@ fn records_survive_unknown_and_unreadable_settings() {
         &["topic", "alter", "kept", "--set", "retention.ms=1"],
         "",
     );
-    wait_for("a valid retention applies", || {
-        read(&server, "kept").is_empty().then_some(())
+    wait_until("a valid retention applies", || {
+        read(&server, "kept").is_empty()
     });
     assert_eq!(read(&server, "compacted"), lines);
     assert!(server.stop().success());

@@ -4,22 +4,16 @@ use std::fs;
 use std::ops::Range;
 use std::path::PathBuf;
 
-use milena_client::{
-    Client, ClientConfig, ProducerRecord, TopicName, TransactionConfig, TransactionalProducer,
-};
-use milena_rpc::RpcClient;
+use milena_client::{ProducerRecord, TopicName, TransactionConfig, TransactionalProducer};
 use milena_types::ErrorCode;
 use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use milena_wire::messages::fetch_response::PartitionData;
-use milena_wire::messages::list_offsets_request::{
-    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
-};
 use milena_wire::{Request, Str};
 use serde_json::json;
 
 use crate::support::cluster::wait_for;
 use crate::support::session::Session;
-use crate::support::{ANY_PORT, PATIENCE, Scratch, Server, contents, host};
+use crate::support::{Ask, PATIENCE, Scratch, contents, host, rpc, stderr, wait_until};
 
 const TOPIC: &str = "orders";
 const SETTINGS: [&str; 8] = [
@@ -59,8 +53,7 @@ impl Tiered {
     fn start(data: Scratch, store: Scratch) -> Tiered {
         let path = store.path().display();
         let url = format!("--set=milena.remote.storage.url=file://{path}");
-        let server = Server::start(data.path(), ANY_PORT, &[&SETTINGS[..], &[&url]].concat());
-        let session = Session { server, data };
+        let session = Session::on(data, &[&SETTINGS[..], &[&url]].concat());
         Tiered { session, store }
     }
 
@@ -88,8 +81,8 @@ impl Tiered {
     /// Moves the records below `end` from the disk to the store. Later ones stay on the disk.
     fn move_to_store(&self, end: i64) {
         self.run("topic alter orders --set=local.retention.ms=1");
-        wait_for("the records leave the disk", || {
-            (self.offset(EARLIEST_LOCAL) == Some(end)).then_some(())
+        wait_until("the records leave the disk", || {
+            self.offset(EARLIEST_LOCAL) == Some(end)
         });
         self.run("topic alter orders --set=local.retention.ms=-2");
     }
@@ -119,43 +112,23 @@ impl Tiered {
     /// Waits until the store has `count` files, without reading them: they may vanish meanwhile.
     fn until_objects(&self, count: usize) {
         let entries = |path: PathBuf| fs::read_dir(path).into_iter().flatten().flatten();
-        wait_for("objects are deleted", || {
+        wait_until("objects are deleted", || {
             let topics = entries(self.store.path().to_owned());
             let partitions = topics.flat_map(|topic| entries(topic.path()));
             let objects = partitions.flat_map(|partition| entries(partition.path()));
-            (objects.count() == count).then_some(())
+            objects.count() == count
         });
     }
 
     fn ask<R: Request>(&self, version: i16, request: &R) -> R::Response {
         let host = host();
-        let (name, port) = self.session.server.address.rsplit_once(':').unwrap();
-        host.block_on(async {
-            let runtime = host.runtime();
-            let client = RpcClient::connect(&runtime, name, port.parse().unwrap(), "tiering");
-            let client = client.await.unwrap();
-            client.call_at(version, request).await.unwrap()
-        })
+        let client = rpc::connect(&host, &self.session.server.address, "tiering");
+        host.block_on(client.answer_at(version, request))
     }
 
     /// The answer of ListOffsets; `None` for an error.
     fn offset(&self, timestamp: i64) -> Option<i64> {
-        let partition = ListOffsetsPartition {
-            timestamp,
-            current_leader_epoch: -1,
-            ..Default::default()
-        };
-        let request = ListOffsetsRequest {
-            replica_id: -1,
-            topics: vec![ListOffsetsTopic {
-                name: Str::copy_from(TOPIC),
-                partitions: vec![partition],
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-
-        let response = self.ask(11, &request);
+        let response = self.ask(11, &rpc::list_offsets(TOPIC, timestamp));
         let answer = &response.topics[0].partitions[0];
         (answer.error_code == 0).then_some(answer.offset)
     }
@@ -185,10 +158,10 @@ impl Tiered {
     }
 
     fn until_fetch_fails(&self, offset: i64, code: ErrorCode) {
-        wait_for("the fetch fails", || {
+        wait_until("the fetch fails", || {
             let answer = self.fetch(&[(TOPIC, offset)]).remove(0);
             assert!(!has_records(&answer));
-            (answer.error_code == code.code()).then_some(())
+            answer.error_code == code.code()
         });
     }
 }
@@ -262,8 +235,7 @@ fn an_aborted_record_stays_hidden_wherever_its_marker_is() {
     let tiered = Tiered::new("tiering-aborted");
     let host = host();
     let runtime = host.runtime();
-    let address = tiered.session.server.address.parse().unwrap();
-    let client = Client::new(&runtime, vec![address], ClientConfig::default());
+    let client = rpc::client(&host, &tiered.session.server.address);
     let record =
         |value: &str| ProducerRecord::new(TopicName::new(TOPIC).unwrap(), value.to_owned());
 
@@ -286,8 +258,8 @@ fn an_aborted_record_stays_hidden_wherever_its_marker_is() {
 
     let read_committed = "consume orders --from beginning --count 1 --read-committed";
     tiered.run("topic alter orders --set=local.retention.bytes=1");
-    wait_for("the first segment leaves the disk", || {
-        (tiered.offset(EARLIEST_LOCAL) == Some(1)).then_some(())
+    wait_until("the first segment leaves the disk", || {
+        tiered.offset(EARLIEST_LOCAL) == Some(1)
     });
     assert_eq!(tiered.run(read_committed), "committed\n");
 
@@ -337,7 +309,7 @@ fn clients_cannot_take_the_metadata_of_remote_segments_away() {
         let line = format!("{command} __remote_log_metadata {option}");
         let arguments = Vec::from_iter(line.split_whitespace());
         let output = tiered.session.run(&arguments, b"");
-        let said = String::from_utf8_lossy(&output.stderr);
+        let said = stderr(&output);
         assert!(said.contains(reason), "{command}: {said}");
     }
 
@@ -348,9 +320,9 @@ fn clients_cannot_take_the_metadata_of_remote_segments_away() {
     tiered.run("topic alter __remote_log_metadata --set=retention.ms=1");
     tiered.run("topic create other -p 1 --set=retention.ms=1");
     tiered.session.succeed(&["produce", "other"], b"brief\n");
-    wait_for("retention empties a topic", || {
+    wait_until("retention empties a topic", || {
         let answer = tiered.fetch(&[("other", 0)]).remove(0);
-        (answer.error_code == ErrorCode::OffsetOutOfRange.code()).then_some(())
+        answer.error_code == ErrorCode::OffsetOutOfRange.code()
     });
 
     assert_eq!(tiered.kill_and_restart().read(), lines(0..30));

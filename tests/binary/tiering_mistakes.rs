@@ -1,13 +1,13 @@
 //! Tiered topics, and what their operators may get wrong.
 
-use std::fs::{self, File};
+use std::fs::{self};
 use std::os::unix::fs::symlink;
 
 use serde_json::Value;
 
 use crate::support::cluster::{Cluster, random_id, wait_for};
 use crate::support::session::Session;
-use crate::support::{ANY_PORT, Scratch, Server, contents, milena};
+use crate::support::{Run, Scratch, contents, milena, wait_until};
 
 const CREATE: &str = "topic create orders -p 1 --set=remote.storage.enable=true \
                       --set=local.retention.ms=1";
@@ -33,8 +33,7 @@ fn start(data: Scratch, store: Option<&Scratch>, interval_ms: u32) -> Session {
         settings += &format!(" --set=milena.remote.storage.url={}", url(store));
     }
 
-    let server = Server::start(data.path(), ANY_PORT, &words(&settings));
-    Session { server, data }
+    Session::on(data, &words(&settings))
 }
 
 fn until_local_start(offset: i64, describe: impl Fn() -> Vec<u8>) {
@@ -102,13 +101,9 @@ fn a_follower_with_another_store_keeps_its_segments() {
     cluster.start(&[0, 1]);
     cluster.succeed(0, &words(&format!("{CREATE} -r 2")));
 
-    let input = Scratch::new("input");
-    let line = input.path().join("line");
-    fs::write(&line, "a record\n").unwrap();
     for end in 1..=3 {
         let mut produce = milena(&["produce", "orders", "-b", &cluster.address(0)]);
-        let produced = produce.stdin(File::open(&line).unwrap()).output().unwrap();
-        assert!(produced.status.success(), "{produced:?}");
+        produce.succeed_with("a record\n");
         until_local_start(end, || cluster.command(0, &words(DESCRIBE)).stdout);
     }
 
@@ -121,7 +116,7 @@ fn a_follower_with_another_store_keeps_its_segments() {
     // The follower's store becomes the leader's.
     fs::remove_dir(stores[follower].path()).unwrap();
     symlink(stores[leader].path(), stores[follower].path()).unwrap();
-    wait_for("the follower deletes what it now finds", || {
-        (!first_segment.exists()).then_some(())
+    wait_until("the follower deletes what it now finds", || {
+        !first_segment.exists()
     });
 }

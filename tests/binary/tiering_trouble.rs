@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::support::cluster::wait_for;
 use crate::support::metrics::Scrape;
 use crate::support::session::Session;
-use crate::support::{ANY_PORT, Scratch, Server};
+use crate::support::{Scratch, wait_until};
 
 const MARKER: &str = ".milena-store";
 const WRONG_STORE: &str = "is not the store that this cluster has used";
@@ -37,8 +37,7 @@ impl Node {
             "--set=remote.log.manager.task.retry.backoff.max.ms=200",
             "--set=rlmm.config.remote.log.metadata.topic.num.partitions=1",
         ];
-        let server = Server::start(data.path(), ANY_PORT, &settings);
-        Node(Session { server, data })
+        Node(Session::on(data, &settings))
     }
 
     fn kill(self) -> Scratch {
@@ -92,16 +91,14 @@ impl Node {
         let port = said.find_map(|line| line.strip_prefix("milena: metrics at http://127.0.0.1:"));
         let port = port.expect("the node says where").parse().unwrap();
 
-        wait_for("the partitions stall", || {
+        wait_until("the partitions stall", || {
             let stalled = Scrape::of(port).sum("milena_remote_stalled_partitions", &[]);
-            (stalled == Some(f64::from(partitions))).then_some(())
+            stalled == Some(f64::from(partitions))
         });
     }
 
     fn until_store_works(&self) {
-        wait_for("the store works", || {
-            self.store_failure().is_none().then_some(())
-        });
+        wait_until("the store works", || self.store_failure().is_none());
     }
 }
 
@@ -129,9 +126,7 @@ fn directory_of(store: &Path, topic: &str) -> PathBuf {
 }
 
 fn until_entries(directory: &Path, count: usize) {
-    wait_for("objects are deleted", || {
-        (entries(directory).len() == count).then_some(())
-    });
+    wait_until("objects are deleted", || entries(directory).len() == count);
 }
 
 #[test]
@@ -299,9 +294,9 @@ fn the_file_of_a_killed_upload_goes_with_its_segment_or_as_an_orphan() {
     // An earlier release has left such files of segments that are deleted.
     fs::create_dir_all(&objects).unwrap();
     fs::write(&partial, "records").unwrap();
-    wait_for("the orphan is deleted", || {
+    wait_until("the orphan is deleted", || {
         node.run("topic orphans --min-age 1ms --delete");
-        (!partial.exists()).then_some(())
+        !partial.exists()
     });
     assert!(store.path().join(MARKER).exists());
 }

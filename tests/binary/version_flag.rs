@@ -3,20 +3,13 @@
 use std::path::Path;
 use std::process::Command;
 
-const NAME_AND_VERSION: &str = concat!("milena ", env!("CARGO_PKG_VERSION"));
+use crate::support::{Run, milena};
 
-fn printed(flag: &str) -> String {
-    let output = Command::new(env!("CARGO_BIN_EXE_milena"))
-        .arg(flag)
-        .output()
-        .expect("milena starts");
-    assert!(output.status.success());
-    String::from_utf8(output.stdout).expect("the output is text")
-}
+const NAME_AND_VERSION: &str = concat!("milena ", env!("CARGO_PKG_VERSION"));
 
 #[test]
 fn only_the_long_flag_adds_the_commit_of_a_checkout() {
-    let short = printed("-V");
+    let short = milena(&["-V"]).succeed();
     assert_eq!(short, format!("{NAME_AND_VERSION}\n"));
 
     let is_checkout = Command::new("git")
@@ -25,7 +18,7 @@ fn only_the_long_flag_adds_the_commit_of_a_checkout() {
         .output()
         .is_ok_and(|output| output.status.success());
 
-    let long = printed("--version");
+    let long = milena(&["--version"]).succeed();
     if is_checkout {
         let commit = long.split(['(', ')']).nth(1).expect("a commit is named");
         assert_eq!(long, format!("{NAME_AND_VERSION} ({commit})\n"));

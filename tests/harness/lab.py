@@ -138,6 +138,17 @@ class Process:
             self.process: subprocess.Popen[Any] = subprocess.Popen(self.command, start_new_session=True, **options)
 
 
+def write_properties(path: str, settings: Settings) -> str:
+    """Unlike `Lab.properties`, it escapes the values, as certificates and rules for principals need."""
+    with open(path, "w", encoding="ascii") as file:
+        for key, value in settings.items():
+            if value is not None:
+                text = str(value).replace("\\", "\\\\").replace("\n", "\\n")
+                escaped = "".join(char if char.isascii() else f"\\u{ord(char):04x}" for char in text)
+                file.write(f"{key}={escaped}\n")
+    return path
+
+
 def run(command: Command, stdin: str = "", check: bool = True, **options: Any) -> str:
     """Runs a program to its end, and returns its output. With `check`, the program must succeed."""
     require_for(command[0])

@@ -8,11 +8,13 @@ import os
 import shutil
 import subprocess
 import sys
+import tempfile
 import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+LAST_RELEASE = (ROOT / "tests/proofs/upgrade/last-release").read_text().strip()
 
 
 class MissingProgram(Exception):
@@ -37,6 +39,21 @@ def milena() -> str:
 
 def simulator() -> str:
     return _given_or_optimised("MILENA_SIM", "milena-sim", "sim")
+
+
+def last_release() -> str:
+    """The binary in $MILENA_PREVIOUS, or else a build of LAST_RELEASE. A shallow clone lacks that commit."""
+    if given := os.environ.get("MILENA_PREVIOUS"):
+        return given
+
+    binary = TARGET / "programs" / f"milena-{LAST_RELEASE}"
+    if not binary.exists():
+        # In a shared target directory, the two builds would overwrite each other.
+        with tempfile.TemporaryDirectory(dir=binary.parent) as sources:
+            subprocess.run(["tar", "-x"], input=subprocess.check_output(["git", "archive", LAST_RELEASE], cwd=ROOT), cwd=sources, check=True)
+            subprocess.run(["cargo", "build", "--quiet", "--locked", "-p", "milena", "--target-dir=target"], cwd=sources, check=True)
+            Path(sources, "target/debug/milena").rename(binary)
+    return str(binary)
 
 
 def _given_or_optimised(variable: str, package: str, program: str) -> str:
@@ -70,6 +87,10 @@ def java() -> str:
     return _in_path("java", remedy)
 
 
+def new_java() -> Path:
+    return _from_conda_forge("java", "JAVA_BIN", "openjdk=21") / "java"
+
+
 def maven() -> str:
     return _in_path("mvn", "apt-get install maven")
 
@@ -101,11 +122,11 @@ def as_root(program: str, package: str) -> str:
     return _in_path(program, f"apt-get install {package}")
 
 
-def kafka_jars(version: str | None = None) -> Path:
+def kafka_jars(version: str | None = None, *options: str) -> Path:
     """The folder of Apache Kafka's jars."""
     maven()
     chosen = ["env", f"KAFKA_VERSION={version}"] if version else []
-    return _download("Apache Kafka", *chosen, ROOT / "tests/harness/peer-kafka/fetch")
+    return _download("Apache Kafka", *chosen, ROOT / "tests/harness/peer-kafka/fetch", *options)
 
 
 def debezium() -> Path:

@@ -11,12 +11,13 @@ from typing import Any, TypeVar
 
 from . import programs
 from .cluster import CLUSTER_ID, Cluster, replication
-from .lab import Command, Lab, Process, Settings, free_port, run
+from .lab import Command, Lab, Process, Settings, free_port, run, write_properties
 from .waiting import PATIENCE_SECONDS
 
 PEER_KAFKA = str(programs.ROOT / "tests/harness/peer-kafka/kafka")
 QUICK_JVM = {"JAVA_TOOL_OPTIONS": "-XX:TieredStopAtLevel=1"}
 FEW_PARTITIONS = {f"{topic}.num.partitions": 3 for topic in ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic")}
+SMALL = {**FEW_PARTITIONS, "group.initial.rebalance.delay.ms": 0}
 
 AnyServers = TypeVar("AnyServers", bound="Servers")
 
@@ -25,7 +26,7 @@ class Servers:
     """Formatted nodes, each broker and controller, which run inside a `with`. Their lab is below `directory`.
 
     `listeners` maps names to protocols. Brokers use the first among themselves, and CONTROLLER is PLAINTEXT unless it is
-    named. `settings` may be a function of the node id. `scram` has arguments of --add-scram.
+    named. `settings` may be a function of the node id, and overrides `defaults`. `scram` has arguments of --add-scram.
     """
 
     def __init__(
@@ -37,6 +38,7 @@ class Servers:
         nodes: int = 1,
         scram: Sequence[str] = (),
         env: Mapping[str, str] = QUICK_JVM,
+        defaults: Mapping[str, object] = {},
     ) -> None:
         self.lab = Lab(directory)
         self.directory = str(self.lab.folder)
@@ -55,7 +57,7 @@ class Servers:
 
         for node in self.ports:
             self.settings = settings(node) if callable(settings) else settings
-            self.lab.properties(str(node), {**self.basics(node), **self.settings})
+            write_properties(self.file(node), {**self.basics(node), **defaults, **self.settings})
             self.format(node, *[f"--add-scram={user}" for user in scram])
 
     def __enter__(self: AnyServers) -> AnyServers:  # noqa: PYI019 (Python 3.10 has no Self)

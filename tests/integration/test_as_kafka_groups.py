@@ -3,8 +3,8 @@
 from contextlib import closing
 
 from harness import servers
+from harness.link import Link, Request, errors, request
 from harness.waiting import until, until_equal
-from twin.link import Link, Request, errors, request
 
 ONE_COORDINATOR = "offsets.topic.num.partitions=1"
 

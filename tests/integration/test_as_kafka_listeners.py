@@ -15,10 +15,10 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Producer
 from harness.lab import run
+from harness.link import Link, Request, errors, request
+from harness.schema import Message, definition, versions
 from harness.servers import QUICK_JVM, Servers
 from harness.waiting import until
-from twin.link import Link, Request, errors, request
-from twin.schema import Message, definition, versions
 
 SECURITY = "org.apache.kafka.common.security"
 LISTENERS = {"PLAINTEXT": "PLAINTEXT", "SMALL": "PLAINTEXT", "USERS": "SASL_PLAINTEXT", "EXPIRED": "SSL", "STAGED": "SSL", "MUTUAL": "SSL"}

@@ -9,13 +9,12 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 import pytest
-from harness import programs, servers
+from harness import codec, programs, servers
+from harness.codec import crc32c, varint
 from harness.lab import Settings
+from harness.link import Error, Link, errors, request
+from harness.schema import Message
 from harness.waiting import until, until_equal
-from proofs.growth.wire import crc32c, varint
-from twin import codec
-from twin.link import Error, Link, errors, request
-from twin.schema import Message
 
 NOT_ENOUGH_REPLICAS = 19
 TOPIC, BROKER = 2, 4

@@ -5,14 +5,14 @@ import time
 from collections.abc import Iterator
 
 import pytest
+from harness import codec
 from harness.lab import Settings
+from harness.link import Error, Link, errors, request
+from harness.schema import Message
 from harness.servers import FEW_PARTITIONS, Servers
 from harness.waiting import until
-from twin import codec
-from twin.client import GROUP_SETTINGS, NOT_YET
-from twin.link import Error, Link, errors, request
-from twin.schema import Message
-from twin.steps.queues import ACK_TYPES
+from proofs.twin.client import GROUP_SETTINGS, NOT_YET
+from proofs.twin.steps.queues import ACK_TYPES
 
 NOT_LEADER_OR_FOLLOWER = 6
 INVALID_TXN_STATE = 48

@@ -12,10 +12,10 @@ from confluent_kafka import Producer
 from harness import programs
 from harness.cluster import replication
 from harness.lab import Settings
+from harness.link import Link, errors, request
+from harness.schema import Message
 from harness.servers import Servers, mixed
 from harness.waiting import PATIENCE_SECONDS, until, until_equal
-from twin.link import Link, errors, request
-from twin.schema import Message
 
 from .test_as_kafka_queues import User
 from .test_as_kafka_replication import Brokers

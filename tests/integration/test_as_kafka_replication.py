@@ -13,10 +13,10 @@ from confluent_kafka import Producer
 from harness import programs
 from harness.cluster import CLUSTER_ID, Cluster
 from harness.lab import Process, Settings, run
+from harness.link import Link, errors, request
+from harness.schema import Message
 from harness.servers import Servers
 from harness.waiting import PATIENCE_SECONDS, until, until_equal
-from twin.link import Link, errors, request
-from twin.schema import Message
 
 BROKER = 4
 METADATA_LOG = "__cluster_metadata-0"

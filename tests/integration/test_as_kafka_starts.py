@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 from harness.cluster import CLUSTER_ID, replication
 from harness.lab import Command, Process
+from harness.link import Link, errors, request
+from harness.schema import Message
 from harness.servers import Servers, running
 from harness.waiting import PATIENCE_SECONDS, until
-from twin.link import Link, errors, request
-from twin.schema import Message
 
 PLAIN_FILES = [".gitkeep", ".DS_Store", "starts.txt"]
 ENV_PROVIDER = "config.providers=env\nconfig.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider"

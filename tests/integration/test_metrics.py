@@ -3,15 +3,15 @@
 import json
 import re
 import socket
+import struct
 from contextlib import closing
 
 from harness import programs
 from harness.cluster import Cluster
 from harness.lab import Lab, Settings, free_port, run
+from harness.link import Link, request
 from harness.waiting import PATIENCE_SECONDS, until, until_equal
 from harness.web import send
-from proofs.growth.wire import blob, pack, text
-from twin.link import Link, request
 
 PRODUCE = 0
 FETCH = 1
@@ -54,7 +54,8 @@ class Node(Cluster):
     def answers(self, client_id: str, api: int, version: int, port: int | None = None) -> bool:
         """Sends a request without a body."""
         with socket.create_connection(("127.0.0.1", port or self.port), PATIENCE_SECONDS) as connection:
-            connection.sendall(blob(pack("hhi", api, version, 1) + text(client_id) + b"\0"))
+            header = struct.pack(">hhih", api, version, 1, len(client_id)) + client_id.encode() + b"\0"
+            connection.sendall(struct.pack(">i", len(header)) + header)
             return bool(connection.recv(1))
 
     def refused_clients(self) -> list[tuple[str, str]]:

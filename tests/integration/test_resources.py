@@ -3,6 +3,7 @@
 import itertools
 import re
 import shutil
+import signal
 import subprocess
 import zlib
 from collections.abc import Iterator
@@ -12,9 +13,9 @@ from pathlib import Path
 import pytest
 from harness import programs
 from harness.lab import Process, run
+from harness.link import Link, errors, request
 from harness.servers import FEW_PARTITIONS, Servers
 from harness.waiting import until, until_equal
-from twin.link import Link, errors, request
 
 from .test_as_kafka_logs import (
     BROKER,
@@ -22,6 +23,7 @@ from .test_as_kafka_logs import (
     LATEST,
     NOT_ENOUGH_REPLICAS,
     QUICK,
+    TOPIC,
     Node,
     batch,
 )
@@ -79,6 +81,25 @@ def test_deleting_all_records_frees_their_space_and_keeps_their_producer() -> No
         node.link.close()
 
 
+@pytest.mark.skipif(not Path("/proc/self/io").exists(), reason="this system does not count a process's reads")
+@pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
+def test_a_start_skips_the_metadata_that_a_snapshot_covers(how: signal.Signals) -> None:
+    with Servers(programs.milena(), settings={"metadata.log.max.record.bytes.between.snapshots": 100_000}) as servers:
+        node = Node(servers)
+        node.create("t")
+        for turn in range(100):
+            node.alter(TOPIC, "t", {"leader.replication.throttled.replicas": f"{turn}:1{' ' * 30_000},0:1"})
+        node.create("last")
+        node.link.close()
+        servers.processes[1].kill(how)
+
+        node.start("last")
+        counts = dict(line.split(": ") for line in Path(f"/proc/{servers.pid(1)}/io").read_text().splitlines())
+        size = sum(segment.stat().st_size for segment in node.data.glob("__cluster_metadata-0/*.log"))
+        assert int(counts["rchar"]) < size
+        node.link.close()
+
+
 class SharedNode(Node):
     """A node with small limits, the topic `t`, and the users `hoarder` and `shop`."""
 
@@ -127,6 +148,8 @@ def test_the_groups_of_one_user_leave_room_for_another_and_the_budget_can_grow(s
 
     shared.log_in("shop")
     assert not shared.commit("orders")
+    doctor = [programs.milena(), "doctor", "-b", shared.running.bootstrap()]
+    until("doctor names the setting", lambda: GROUP_BUDGET in run(doctor, check=False))
 
     shared.log_in("hoarder")
     assert shared.commit("19") == {GROUP_MAX_SIZE_REACHED}

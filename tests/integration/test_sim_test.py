@@ -70,7 +70,7 @@ VERDICTS = {
     "doubles pass, and a fault that cannot strike does not": (
         [*ROWS, "--only", "kill-before-commit,scaling", "--", *app("jobs")],
         2,
-        ["1 round passed", "\ndoubled: ", "\nnever struck: scaling"],
+        ["1 round passed", "\nduplicated: ", "\nnever struck: scaling"],
     ),
     "an accepted call must have its result": (
         [*SHOP, "--only", "kill-before-produce", "--", *app("web_shop", "reply-first")],

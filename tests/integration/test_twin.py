@@ -1,19 +1,19 @@
-"""Milena answers as Apache Kafka did in the recording of tests/twin."""
+"""Milena answers as Apache Kafka did in the recording of tests/proofs/twin."""
 
 import copy
 from contextlib import closing
 
 from harness.lab import Lab
+from harness.link import request
 from harness.programs import ROOT
-from twin import moving, recording
-from twin.compare import Comparison, Difference, compare
-from twin.facts import Facts
-from twin.history import History, draw, parse, play
-from twin.known import LISTED
-from twin.link import request
-from twin.pair import GRACES, are_steady, confirmed, shrink
-from twin.servers import Node
-from twin.themes import THEMES
+from proofs.twin import moving, recording
+from proofs.twin.compare import Comparison, Difference, compare
+from proofs.twin.facts import Facts
+from proofs.twin.history import History, draw, parse, play
+from proofs.twin.known import LISTED
+from proofs.twin.pair import GRACES, are_steady, confirmed, shrink
+from proofs.twin.servers import Node
+from proofs.twin.themes import THEMES
 
 
 def test_milena_gives_the_recorded_answers(lab: Lab) -> None:

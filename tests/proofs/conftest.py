@@ -2,14 +2,15 @@
 
 import pytest
 
-# These need a network of their own. The section `kubernetes` runs them there.
-collect_ignore = ["kubernetes"]
+# These need a network of their own. test_commands.py runs them there.
+collect_ignore = ["kubernetes", "dist/test_packages.py"]
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--section", action="append", default=[], help="run only these sections")
     parser.addoption("--part", metavar="K/N", help="run every Nth proof of correctness, beginning with number K, from 0")
     parser.addoption("--from", type=int, metavar="SEED", help="the first seed of the campaigns")
+    parser.addoption("--record", action="store_true", help="renew the recordings in tests/data/golden")
     parser.addoption("--list", action="store_true", help="list the sections")
 
 

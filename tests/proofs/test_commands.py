@@ -34,7 +34,7 @@ RUST_TESTS = {
     "kcat": "cargo test --profile=campaign -p milena --test binary kcat::",
     "queue": "cargo test --profile=campaign --package=milena --test=queue",
     "sweeps": "cargo test --profile=campaign --package=milena-sim --test=sweeps",
-    "found-plans": "FOUND_PLANS_EIGHTH=all cargo test --profile=campaign --package=milena-sim --test=suite found::",
+    "found-plans": "FOUND_PLANS_PART=all cargo test --profile=campaign --package=milena-sim --test=suite found::",
     "portable": "MILENA_PORTABLE=1 cargo test --package=milena --test=binary -- kcat:: stored_data::",
     "differential": "cargo test --manifest-path fuzz/Cargo.toml -p milena-differential -- --nocapture",
     "kafka-directories": "cargo test --profile=campaign -p milena --test beside_kafka directories:: -- --test-threads=1",
@@ -44,22 +44,15 @@ RUST_TESTS = {
     "kafka-migration": "cargo test --profile=campaign -p milena --test beside_kafka migration::",
     "kafka-replication": "cargo test --profile=campaign -p milena --test beside_kafka replication:: -- --test-threads=1",
     "kafka-takeover": "cargo test --profile=campaign -p milena --test beside_kafka takeover::",
-    "kafka-tools": "cargo test --profile=campaign -p milena --test beside_kafka tools::",
 }
 
 # Programs with options of their own, or with an environment of their own. {milena} is the binary under test.
 PROOFS = {
     "client-matrix": "MATRIX=all MILENA={milena} tests/run-pytest tests/integration/test_client_matrix.py",
-    "packages": "tests/run-python tests/proofs/dist/run.py",
-    "kubernetes": "tests/proofs/kubernetes/run",
     "registry": "for broker in milena kafka; do BROKER=$broker tests/run-python -m proofs.registry.official_client -v || exit; done",
-    "streams-golden": "tests/golden/streams/run",
     "postgres-events": "tests/run-python -m proofs.connect.beside_debezium.events postgres",
     "mysql-events": "tests/run-python -m proofs.connect.beside_debezium.events mysql",
     "debezium-takeover": "tests/run-python -m proofs.connect.beside_debezium.takeover",
-    "connect-golden": "tests/golden/connect/run",
-    "verdicts": "tests/golden/verdicts",
-    "avro": "tests/golden/avro/run",
     "lean-client": "cargo clippy --package=milena-client --no-default-features -- -Dwarnings",
     "lean-binary": "cargo clippy --package=milena --no-default-features -- -Dwarnings",
     "lean-simulator": "cargo clippy --package=milena-sim --no-default-features -- -Dwarnings",
@@ -70,10 +63,9 @@ PROOFS = {
     "fuzz-parsers": "fuzz/parsers/run 120",
     "java-batches": "src/protocol/batch/tests/golden/java-both-ways",
     "kafka-suite": "tests/run-python -m proofs.kafka_suite",
-    "twin": "tests/twin/run draw --seeds 200",
-    "twin-moving": "tests/twin/run replay --moving",
-    "twin-control": "tests/twin/run draw --seeds 20 --control",
-    "timed": "tests/golden/timed/run draw",
+    "twin": "tests/run-python -m proofs.twin draw --seeds 200",
+    "twin-moving": "tests/run-python -m proofs.twin replay --moving",
+    "twin-control": "tests/run-python -m proofs.twin draw --seeds 20 --control",
     "growth": "tests/run-python -m proofs.growth.measure",
     "sick-node": "tests/run-python -m proofs.sick_node.pauses",
     "public-api": "tests/proofs/upgrade/public-api",
@@ -86,12 +78,12 @@ MEASUREMENTS = {
     "sql-cost": "tests/run-python tests/proofs/sql/bench.py {milena}",
     "museum": "cargo campaign museum",
     "mutants": "cargo sim mutants --profile sim",
-    "start": "tests/run-python tests/bench/first_ack.py --kafka --runs 9 --server milena \"{milena} serve --set http.listeners= --data {dir} --listen 127.0.0.1:{port}\"",
-    "failover": "tests/run-python tests/bench/failover.py {milena} --kafka --rounds 10",
-    "failover-controller": "tests/run-python tests/bench/failover.py {milena} --kafka --rounds 10 --controller",
-    "failover-frozen": "tests/run-python tests/bench/failover.py {milena} --kafka --rounds 5 --freeze",
-    "pauses": "tests/run-python tests/bench/failover.py {milena} --kafka --rounds 3 --pauses 1,2,3,4,6,9,12",
-    "partitions": "tests/run-python tests/bench/partitions.py {milena} --kafka",
+    "start": "tests/run-python tests/bench/first_ack.py {milena}",
+    "failover": "tests/run-python tests/bench/failover.py {milena} --rounds 10",
+    "failover-controller": "tests/run-python tests/bench/failover.py {milena} --rounds 10 --controller",
+    "failover-frozen": "tests/run-python tests/bench/failover.py {milena} --rounds 5 --pauses 15",
+    "pauses": "tests/run-python tests/bench/failover.py {milena} --rounds 3 --pauses 1,2,3,4,6,9,12",
+    "partitions": "tests/run-python tests/bench/partitions.py {milena}",
     "many-partitions": "tests/run-python tests/bench/many_partitions.py {milena}",
     "hundred-brokers": "cargo bench -p milena-metadata --bench hundred_brokers",
     "healing-plan": "HEALING_TOPICS=100 cargo test --profile=campaign -p milena-healing-rules a_hundred_brokers -- --nocapture",
@@ -150,3 +142,23 @@ def test_the_example_of_the_client_writes_its_record(cluster: Cluster) -> None:
     command = ["cargo", "test", "--package=milena-client", "--doc", "src/client/client/src/lib.rs"]
     subprocess.run(command, env={**os.environ, "MILENA_SERVER": cluster.bootstrap}, check=True)
     assert [record["value"] for record in cluster.records("letters")] == ["Dear Milena"]
+
+
+def run_in_own_network(tests: str) -> None:
+    """That network leads nowhere, so all downloads and builds must come first. ONLY selects tests, as -k would."""
+    isolate = [programs.as_root("unshare", "util-linux"), "--net", "--mount", "--pid", "--mount-proc", "--kill-child"]
+    subprocess.run([*isolate, "tests/run-pytest", tests, "--capture=no", "-k", os.environ.get("ONLY", "")], check=True)
+
+
+@pytest.mark.section("kubernetes")
+def test_the_chart() -> None:
+    for prepare in (programs.helm, programs.kubernetes, programs.last_release, programs.milena):
+        prepare()
+    run_in_own_network("tests/proofs/kubernetes")
+
+
+@pytest.mark.section("packages")
+def test_the_packages() -> None:
+    if "PACKAGES" not in os.environ:
+        subprocess.run(["cargo", "xtask", "dist"], check=True)
+    run_in_own_network("tests/proofs/dist/test_packages.py")

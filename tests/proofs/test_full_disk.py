@@ -16,11 +16,10 @@ import subprocess
 import time
 
 import pytest
-from bench.first_ack import produce_request
 from harness import programs
 from harness.standalone import DefaultNode
 from harness.waiting import until
-from twin.link import Link
+from harness.link import Link, produce_request
 
 from proofs.sick_node.faults import Disk
 

@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 use crate::support::session::Session;
-use crate::support::{PATIENCE, Scratch, free_port};
+use crate::support::{PATIENCE, Run, Scratch, free_port};
 
 /// A user's shell, whose current profile names a server with a registry.
 struct Shell {
@@ -44,8 +44,7 @@ impl Shell {
             .env("BROKER", &self.session.server.address)
             .env_remove("MILENA_PROFILE")
             .env_remove("MILENA_COMMAND_CONFIG")
-            .output()
-            .unwrap();
+            .feed("");
 
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         (

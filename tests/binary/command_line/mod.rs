@@ -6,7 +6,7 @@ mod tiered;
 mod transactions;
 
 use crate::support::session::Session;
-use crate::support::{ANY_PORT, PATIENCE, Scratch, Server, book, free_port, milena};
+use crate::support::{Run, assert_contains, book, free_port, milena, names_in, stderr, wait_until};
 
 #[test]
 fn a_book_can_be_produced_and_consumed_line_by_line() {
@@ -30,23 +30,10 @@ fn a_book_can_be_produced_and_consumed_line_by_line() {
 
 #[test]
 fn a_new_topic_with_the_name_of_a_deleted_one_is_empty_even_after_a_kill() {
-    let data = Scratch::new("deleted");
-    let port = free_port();
-    let mut session = Session {
-        server: Server::start(data.path(), port, &[]),
-        data,
-    };
+    let mut session = Session::new("deleted");
     let path = session.data.path().to_owned();
     let dirs = |ending: &str| -> Vec<String> {
-        let entries = std::fs::read_dir(&path).expect("it is there");
-        let names = entries.map(|entry| {
-            entry
-                .expect("it is listed")
-                .file_name()
-                .into_string()
-                .expect("UTF-8")
-        });
-        names
+        names_in(&path)
             .filter(|name| name.starts_with("letters-0") && name.ends_with(ending))
             .collect()
     };
@@ -83,25 +70,13 @@ fn a_new_topic_with_the_name_of_a_deleted_one_is_empty_even_after_a_kill() {
     )
     .expect("written");
     let more = ["--set", "log.segment.delete.delay.ms=0"];
-    session = Session {
-        server: Server::start(data.path(), ANY_PORT, &more),
-        data,
-    };
+    session = Session::on(data, &more);
     assert_eq!(read(&session), "new\n");
     assert!(!stray.exists(), "the stray log is renamed");
-    let began = std::time::Instant::now();
-    while !dirs("-delete").is_empty() && began.elapsed() < PATIENCE {
-        std::thread::sleep(std::time::Duration::from_millis(50));
-    }
-    assert_eq!(
-        dirs("-delete"),
-        Vec::<String>::new(),
-        "the next start removes deleted logs"
-    );
-    let aside = std::fs::read_dir(session.data.path()).expect("it is there");
-    let aside: Vec<String> = aside
-        .map(|entry| entry.unwrap().file_name().into_string().unwrap())
-        .collect();
+    wait_until("the next start removes deleted logs", || {
+        dirs("-delete").is_empty()
+    });
+    let aside: Vec<String> = names_in(&path).collect();
     assert!(
         aside
             .iter()
@@ -152,10 +127,7 @@ fn changed_topic_settings_survive_a_kill() {
         refused = !output.status.success();
 
         if refused {
-            assert!(
-                String::from_utf8_lossy(&output.stderr).contains("MESSAGE_TOO_LARGE"),
-                "{output:?}"
-            );
+            assert!(stderr(&output).contains("MESSAGE_TOO_LARGE"), "{output:?}");
             break;
         }
     }
@@ -163,10 +135,7 @@ fn changed_topic_settings_survive_a_kill() {
     assert!(refused, "the new limit is never enforced");
     let Session { server, data } = session;
     server.kill();
-    let session = Session {
-        server: Server::start(data.path(), ANY_PORT, &[]),
-        data,
-    };
+    let session = Session::on(data, &[]);
     assert_eq!(
         session.succeed(&["topic", "settings", "letters", "--json"], b""),
         own
@@ -196,18 +165,16 @@ fn topics_are_created_listed_and_described() {
     let session = Session::new("topics");
     session.succeed(&["topic", "create", "letters", "--partitions", "3"], b"");
     let said = session.fail(&["topic", "create", "letters"]);
-    assert!(
-        said.contains("letters") && said.contains("exists"),
-        "{said}"
-    );
+    assert_contains(&said, "letters");
+    assert_contains(&said, "exists");
 
     let said = session.fail(&["topic", "create", "no spaces"]);
-    assert!(said.contains("no spaces"), "{said}");
+    assert_contains(&said, "no spaces");
     let said = session.fail(&["topic", "create", "copies", "--replication-factor", "3"]);
-    assert!(said.contains("INVALID_REPLICATION_FACTOR"), "{said}");
+    assert_contains(&said, "INVALID_REPLICATION_FACTOR");
 
     let said = session.fail(&["topic", "create", "odd", "--set", "no.such.key=1"]);
-    assert!(said.contains("no.such.key"), "{said}");
+    assert_contains(&said, "no.such.key");
     let listed = session.succeed(&["topic", "list"], b"");
     assert_eq!(
         listed.lines().count(),
@@ -216,10 +183,8 @@ fn topics_are_created_listed_and_described() {
     );
 
     let described = session.succeed(&["topic", "describe", "letters", "--json"], b"");
-    assert!(
-        described.contains("\"partition\":2") && described.contains("\"isr\":[1]"),
-        "{described}"
-    );
+    assert_contains(&described, "\"partition\":2");
+    assert_contains(&described, "\"isr\":[1]");
 }
 
 #[test]
@@ -283,12 +248,10 @@ fn keys_keep_their_partition_and_order() {
 #[test]
 fn an_error_names_the_unreachable_address() {
     let address = format!("127.0.0.1:{}", free_port());
-    let output = milena(&["topic", "list", "-b", &address])
-        .output()
-        .expect("it runs");
+    let output = milena(&["topic", "list", "-b", &address]).feed("");
     assert!(!output.status.success());
     assert!(
-        String::from_utf8_lossy(&output.stderr).contains(&address),
+        stderr(&output).contains(&address),
         "the error has the address"
     );
 }

@@ -1,6 +1,7 @@
 //! `milena produce`: keys and named partitions.
 
 use crate::support::session::Session;
+use crate::support::{assert_contains, stderr};
 
 #[test]
 fn an_escaped_tab_separates_keys_and_a_line_without_one_is_reported() {
@@ -10,13 +11,10 @@ fn an_escaped_tab_separates_keys_and_a_line_without_one_is_reported() {
         &["produce", "letters", "-k", r"\t"],
         "\u{feff}a\t1\nb 2\nc\t3\t4\n".as_bytes(),
     );
-    let said = String::from_utf8(output.stderr).unwrap();
+    let said = stderr(&output);
     assert!(output.status.success(), "{said}");
-    assert!(said.contains("line 2 has no key separator"), "{said}");
-    assert!(
-        said.contains("3 records acknowledged, 1 without a key"),
-        "{said}"
-    );
+    assert_contains(&said, "line 2 has no key separator");
+    assert_contains(&said, "3 records acknowledged, 1 without a key");
 
     let read = session.succeed(
         &[
@@ -50,10 +48,7 @@ fn a_named_partition_creates_its_topic_and_one_that_does_not_exist_is_refused() 
     );
 
     let output = session.run(&["produce", "fresh", "-p", "7"], b"hello\n");
-    let said = String::from_utf8(output.stderr).unwrap();
+    let said = stderr(&output);
     assert!(!output.status.success());
-    assert!(
-        said.contains("topic fresh has no partition 7; its last is 0"),
-        "{said}"
-    );
+    assert_contains(&said, "topic fresh has no partition 7; its last is 0");
 }

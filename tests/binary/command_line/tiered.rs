@@ -2,12 +2,11 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
 use crate::support::session::Session;
-use crate::support::{PATIENCE, Scratch, contents};
+use crate::support::{Scratch, assert_contains, contents, stderr, stdout, wait_until};
 
 /// A topic gets its records in this many rounds, each of which ends a segment.
 const ROUNDS: usize = 3;
@@ -49,20 +48,12 @@ impl Store {
     }
 }
 
-fn until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !is_so() {
-        assert!(Instant::now() < deadline, "waited in vain until {what}");
-        std::thread::sleep(Duration::from_millis(50));
-    }
-}
-
 /// Runs a command that must succeed, and returns its output and its messages.
 fn run(session: &Session, command: &str) -> (String, String) {
     let output = session.run(&Vec::from_iter(command.split(' ')), b"");
-    let messages = String::from_utf8(output.stderr).unwrap();
+    let messages = stderr(&output);
     assert!(output.status.success(), "{command}: {messages}");
-    (String::from_utf8(output.stdout).unwrap(), messages)
+    (stdout(&output), messages)
 }
 
 fn tiers(session: &Session, topic: &str) -> Value {
@@ -85,7 +76,7 @@ fn fill(session: &Session) -> String {
         session.succeed(&["produce", "orders"], lines.as_bytes());
         all += &lines;
 
-        until("the records have left the disk", || {
+        wait_until("the records have left the disk", || {
             tiers(session, "orders")["local_start"] == end
         });
     }
@@ -105,7 +96,7 @@ fn a_topic_is_restored_with_its_offsets_and_leaves_its_source_alone() {
     let directory = store.files("log")[0].ancestors().nth(2).unwrap().to_owned();
     let directory = format!("file://{}", directory.display());
     let refused = old.fail(&["topic", "restore", "copy", "--from", &directory]);
-    assert!(refused.contains("still exists"), "{refused}");
+    assert_contains(&refused, "still exists");
     old.server.kill();
 
     let new = store.cluster();
@@ -118,11 +109,11 @@ fn a_topic_is_restored_with_its_offsets_and_leaves_its_source_alone() {
     assert_eq!(read, records + "30\n");
 
     run(&new, "topic delete-records orders --before end");
-    until("the restored segments are given up", || {
+    wait_until("the restored segments are given up", || {
         tiers(&new, "orders")["remote_segments"] == 0
     });
     let (_, said) = run(&new, "topic orphans --min-age 1ms --unrecorded --delete");
-    assert!(said.contains("that a topic was restored from"), "{said}");
+    assert_contains(&said, "that a topic was restored from");
     assert!(contents(store.0.path()) == objects);
 }
 
@@ -143,14 +134,14 @@ fn a_restore_reports_a_gap_and_refuses_another_store() {
     let refused = elsewhere
         .cluster()
         .run(&["topic", "restore", "--from", &from], b"");
-    assert!(String::from_utf8_lossy(&refused.stderr).contains("only from their own store"));
+    assert!(stderr(&refused).contains("only from their own store"));
 
     let new = store.cluster();
     let mistyped = new.fail(&["topic", "restore", "--from", &format!("{from}/none")]);
-    assert!(mistyped.contains("has no directory"), "{mistyped}");
+    assert_contains(&mistyped, "has no directory");
 
     let (_, said) = run(&new, &format!("topic restore --from {from}"));
-    assert!(said.contains("gap before offset 20"), "{said}");
+    assert_contains(&said, "gap before offset 20");
     let restored = tiers(&new, "orders");
     assert_eq!(restored["start"], 20);
     assert_eq!(restored["end"], 30);
@@ -173,8 +164,8 @@ fn a_restore_names_missing_and_short_objects_and_what_does_not_come_back() {
     fs::remove_file(newest.with_extension("rsm-manifest")).unwrap();
     let (_, said) = run(&new, &command);
     let end = &tiers(&new, "orders")["end"];
-    assert!(said.contains(&format!("ends at offset {end};")), "{said}");
-    assert!(said.contains("the store has no schemas"), "{said}");
+    assert_contains(&said, &format!("ends at offset {end};"));
+    assert_contains(&said, "the store has no schemas");
 }
 
 #[test]
@@ -190,7 +181,7 @@ fn a_restore_needs_no_right_to_read_the_settings_of_brokers() {
     run(&new, "acl allow ANONYMOUS --cluster --operation alter");
 
     let (_, said) = run(&new, &format!("topic restore --from {from}"));
-    assert!(said.contains("cannot check"), "{said}");
+    assert_contains(&said, "cannot check");
     assert_eq!(
         run(&new, "consume orders --from beginning --exit").0,
         records
@@ -205,7 +196,7 @@ fn only_old_objects_of_deleted_segments_are_removed_and_only_on_command() {
 
     let late = store.files("log")[0].clone();
     run(&session, "topic delete-records orders --before 10");
-    until("the first segment is deleted", || !late.exists());
+    wait_until("the first segment is deleted", || !late.exists());
 
     let unrecorded = late.with_file_name(format!("{:020}-{UNKNOWN_ID}.log", 0));
     let of_other_cluster = store
@@ -219,7 +210,7 @@ fn only_old_objects_of_deleted_segments_are_removed_and_only_on_command() {
     }
 
     let late_name = late.file_name().unwrap().to_str().unwrap();
-    until("the preview lists the late upload", || {
+    wait_until("the preview lists the late upload", || {
         let (listed, _) = run(&session, "topic orphans --min-age 1ms");
         listed.contains(late_name)
     });

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use milena_client::{
-    Client, ClientConfig, Consumer, ConsumerConfig, ProducerRecord, TopicName, Transaction,
-    TransactionConfig, TransactionError, TransactionalProducer,
+    Client, Consumer, ConsumerConfig, ProducerRecord, TopicName, Transaction, TransactionConfig,
+    TransactionError, TransactionalProducer,
 };
 use milena_types::ErrorCode;
 use serde_json::{Value, json};
 
 use crate::support::session::Session;
-use crate::support::{PATIENCE, host};
+use crate::support::{PATIENCE, host, rpc};
 
 #[test]
 fn transactions_are_atomic_and_an_operator_can_abort_them() {
@@ -27,11 +27,7 @@ fn transactions_are_atomic_and_an_operator_can_abort_them() {
     let host = host();
     let runtime = host.runtime();
     let journey = async {
-        let client = Client::new(
-            &runtime,
-            vec![session.server.address.parse().unwrap()],
-            ClientConfig::default(),
-        );
+        let client = rpc::client(&host, &session.server.address);
         session.succeed(&["produce", "words"], b"one\ntwo\n");
         for version in [1, 2] {
             process(&session, &client, version).await;

@@ -5,11 +5,10 @@ mod spoilt;
 mod variables;
 
 use std::fs;
-use std::io::Write;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-use crate::support::{Scratch, Starting, free_port, milena};
+use crate::support::{Run, Scratch, Starting, assert_contains, free_port, milena};
 
 /// A single broker on a port that the system chooses.
 const ALONE: &str =
@@ -53,9 +52,7 @@ impl Place {
 
     /// The error of a node that does not start.
     fn refuses(&self, variables: &[(&str, &str)]) -> String {
-        let output = self.serve(variables).output().expect("it runs");
-        assert!(!output.status.success(), "it started");
-        let said = String::from_utf8(output.stderr).expect("it prints UTF-8");
+        let said = self.serve(variables).outcome("").expect_err("it started");
         said.lines().last().expect("there is an error").to_owned()
     }
 
@@ -111,11 +108,9 @@ fn the_data_directory_can_come_from_a_config_provider() {
     assert!(!(said.concat() + &errors).contains("hunter2"));
 
     let said = place.refuses(&[]);
-    assert!(
-        said.contains(
-            "`log.dirs` contains ${env:DATA}, but the environment variable DATA is not set"
-        ),
-        "{said}"
+    assert_contains(
+        &said,
+        "`log.dirs` contains ${env:DATA}, but the environment variable DATA is not set",
     );
 }
 
@@ -166,18 +161,9 @@ fn environment_variables_override_the_file_but_not_flags() {
     ];
     let mut command = place.serve(&variables);
     let mut server = Starting::of(command.args(["--set", "broker.rack=b"])).serves();
-    let settings = [
-        "cluster",
-        "settings",
-        "--broker",
-        "1",
-        "--all",
-        "--json",
-        "-b",
-        &server.address,
-    ];
-    let settings = String::from_utf8(milena(&settings).output().expect("it runs").stdout)
-        .expect("it is UTF-8");
+    let settings = server
+        .command(&["cluster", "settings", "--broker", "1", "--all", "--json"])
+        .succeed();
     let value = |key: &str| {
         settings
             .split_once(&format!("{key:?}:{{"))?
@@ -202,11 +188,9 @@ fn environment_variables_override_the_file_but_not_flags() {
             "milena: KAFKA_SSL_KEY_PASSWORD sets ssl.key.password"
         ]
     );
-    assert!(
-        errors.contains(
-            "ignored environment variables whose names look like broker settings: KAFKA_HOME"
-        ),
-        "{errors}"
+    assert_contains(
+        &errors,
+        "ignored environment variables whose names look like broker settings: KAFKA_HOME",
     );
     assert!(
         !errors.contains("HEAP") && !errors.contains("hunter2"),
@@ -219,11 +203,9 @@ fn environment_variables_override_the_file_but_not_flags() {
     );
 
     let (_, errors) = place.starts(&[("CLUSTER_ID", "another")]);
-    assert!(
-        errors.contains(&format!(
-            "CLUSTER_ID=another is ignored: this node already belongs to cluster {id}"
-        )),
-        "{errors}"
+    assert_contains(
+        &errors,
+        &format!("CLUSTER_ID=another is ignored: this node already belongs to cluster {id}"),
     );
 }
 
@@ -244,19 +226,15 @@ fn no_environment_variable_changes_the_directories_of_existing_data() {
         "KAFKA_CFG_LOG_DIRS",
     ] {
         let said = place.refuses(&[(variable, "second")]);
-        assert!(
-            said.contains(&format!(
-                "{variable} would make this node use another directory than data"
-            )),
-            "{said}"
+        assert_contains(
+            &said,
+            &format!("{variable} would make this node use another directory than data"),
         );
     }
 
     let said = place.refuses(&[("KAFKA_NODE_ID", "7")]);
-    assert!(
-        said.contains("belongs to node 1, but this is node 7") && said.contains("KAFKA_NODE_ID"),
-        "{said}"
-    );
+    assert_contains(&said, "belongs to node 1, but this is node 7");
+    assert_contains(&said, "KAFKA_NODE_ID");
     assert!(!place.path("second").exists());
     assert_eq!(crate::support::contents(&place.path("data")), before);
     place.starts(&[("KAFKA_LOG_DIRS", "./data")]);
@@ -283,32 +261,13 @@ fn a_directory_of_an_older_kafka_gets_an_id_and_keeps_its_data() {
         id,
     ];
 
-    assert!(
-        milena(&format)
-            .current_dir(place.0.path())
-            .status()
-            .expect("it runs")
-            .success()
-    );
+    milena(&format).current_dir(place.0.path()).succeed();
 
     let run = |arguments: &[&str], input: &str| {
         let server = Starting::of(&mut place.serve(&[])).serves();
-        let mut child = milena(arguments)
-            .args(["-b", &server.address])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .expect("it runs");
-        child
-            .stdin
-            .take()
-            .expect("it is piped")
-            .write_all(input.as_bytes())
-            .expect("it reads");
-
-        let output = child.wait_with_output().expect("it ends");
-        assert!(output.status.success() && server.stop().success());
-        String::from_utf8(output.stdout).expect("it prints UTF-8")
+        let output = server.command(arguments).succeed_with(input);
+        assert!(server.stop().success());
+        output
     };
     run(&["produce", "letters"], "a\nb\n");
 

@@ -4,7 +4,9 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{Scratch, Server, Starting, foreign, free_port, milena};
+use crate::support::{
+    Run, Scratch, Server, Starting, assert_contains, foreign, free_port, milena, stderr,
+};
 
 const STORES: &str = "SSL_KEYSTORE_LOCATION=node.pem SSL_TRUSTSTORE_LOCATION=ca.crt";
 const TLS: &str = "security.protocol=SSL ssl.truststore.location=ca.crt";
@@ -32,12 +34,10 @@ pub fn make_certificates(folder: &Path) {
 }
 
 fn openssl(folder: &Path, arguments: &str) {
-    let output = foreign("openssl", "openssl")
+    foreign("openssl", "openssl")
         .args(arguments.split(' '))
         .current_dir(folder)
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{output:?}");
+        .succeed();
 }
 
 /// A node that is its own quorum, with one listener for the tests' clients.
@@ -107,9 +107,9 @@ impl Container {
     fn refusal(&self, more: &str) -> String {
         let mut command = self.serve(more);
         // A node that passes all checks ends too, with another message.
-        let output = command.args(["--data", "ca.crt/data"]).output().unwrap();
+        let output = command.args(["--data", "ca.crt/data"]).feed("");
         assert!(!output.status.success());
-        String::from_utf8(output.stderr).unwrap()
+        stderr(&output)
     }
 
     /// Whether a client with these settings is served. `false` means that the node has refused it.
@@ -127,9 +127,9 @@ impl Container {
             "--command-config",
             "client.properties",
         ]);
-        let output = list.current_dir(self.folder()).output().unwrap();
+        let output = list.current_dir(self.folder()).feed("");
 
-        let errors = String::from_utf8_lossy(&output.stderr);
+        let errors = stderr(&output);
         let is_refused = errors.to_lowercase().contains("authentication failed");
         assert!(output.status.success() || is_refused, "{errors}");
         output.status.success()
@@ -160,10 +160,7 @@ fn a_security_variable_with_a_bad_value_stops_the_start() {
     ] {
         for value in ["REQUIRED", "true", "\"required\""] {
             let errors = node.refusal(&format!("{STORES} {variable}={value}"));
-            assert!(
-                errors.contains(&format!("{variable}: Invalid value {value} for")),
-                "{errors}"
-            );
+            assert_contains(&errors, &format!("{variable}: Invalid value {value} for"));
         }
     }
 }
@@ -210,10 +207,7 @@ fn bitnamis_stores_are_found_in_its_directory() {
     let node = Container::new("bitnami-stores", "KAFKA_CFG_", "OUTER:SSL");
     let folder = node.folder();
     let errors = node.refusal("KAFKA_MOUNTED_CONF_DIR=.");
-    assert!(
-        errors.contains("provide ./certs/kafka.keystore.jks"),
-        "{errors}"
-    );
+    assert_contains(&errors, "provide ./certs/kafka.keystore.jks");
 
     fs::create_dir(folder.join("certs")).unwrap();
     openssl(
@@ -282,7 +276,7 @@ fn bitnamis_users_log_in_with_plain_and_scram() {
     assert!(!node.serves(&login("PLAIN", "controller_user", "quorum-pw")));
 
     let said = stop(server);
-    assert!(said.contains("cluster 5L6g3nShT-eMCtK--X86sw"), "{said}");
+    assert_contains(&said, "cluster 5L6g3nShT-eMCtK--X86sw");
     assert!(
         !said.contains("-pw") && !said.contains("default password"),
         "{said}"
@@ -302,10 +296,8 @@ fn bitnamis_default_user_logs_in_and_causes_a_warning() {
     assert!(node.serves(&login("SCRAM-SHA-256", "user", "bitnami")));
 
     let said = stop(server);
-    assert!(
-        said.contains("anybody can log in as `user`") && said.contains("KAFKA_CLIENT_PASSWORDS"),
-        "{said}"
-    );
+    assert_contains(&said, "anybody can log in as `user`");
+    assert_contains(&said, "KAFKA_CLIENT_PASSWORDS");
 
     // PLAIN follows the variable at once, but the users of SCRAM are stored.
     let server = node.start("KAFKA_CLIENT_PASSWORDS=word");
@@ -313,9 +305,9 @@ fn bitnamis_default_user_logs_in_and_causes_a_warning() {
     assert!(!node.serves(&login("PLAIN", "user", "bitnami")));
 
     let said = stop(server);
-    assert!(
-        said.contains("`user` in the environment does not apply to SCRAM-SHA-256"),
-        "{said}"
+    assert_contains(
+        &said,
+        "`user` in the environment does not apply to SCRAM-SHA-256",
     );
 }
 
@@ -336,10 +328,7 @@ fn bitnamis_initial_controllers_become_the_voters() {
     ));
 
     let properties = fs::read_to_string(node.folder().join("data/meta.properties")).unwrap();
-    assert!(
-        properties.contains(&format!("directory.id={directory}")),
-        "{properties}"
-    );
+    assert_contains(&properties, &format!("directory.id={directory}"));
 }
 
 #[test]
@@ -360,12 +349,9 @@ fn a_lone_broker_needs_no_login_of_its_own() {
         free_port(),
         free_port()
     );
-    let output = node
-        .serve(&format!("{variables} {voters}"))
-        .output()
-        .unwrap();
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(errors.contains(r#"username="NAME""#), "{errors}");
+    let output = node.serve(&format!("{variables} {voters}")).feed("");
+    let errors = stderr(&output);
+    assert_contains(&errors, r#"username="NAME""#);
 }
 
 #[test]
@@ -383,12 +369,9 @@ fn only_the_used_section_of_a_jaas_file_must_be_free_of_system_properties() {
     stop(server);
 
     node.write("jaas.conf", &format!("{ANN}\nclient.KafkaServer {module}"));
-    let output = node.serve(&variables).output().unwrap();
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(
-        errors.contains("has a value with ${…} for listener CLIENT"),
-        "{errors}"
-    );
+    let output = node.serve(&variables).feed("");
+    let errors = stderr(&output);
+    assert_contains(&errors, "has a value with ${…} for listener CLIENT");
 }
 
 #[test]
@@ -406,18 +389,13 @@ fn format_takes_the_short_options_of_kafka_storage() {
         format!("-I 1@{controller}:JEXY6aqzQY-32P5TStzaFg"),
     ] {
         let line = format!("format -t q1Sh-9_ISia_zwGINzRvyQ -c node.properties -g {voters}");
-        let output = milena(&[])
+        milena(&[])
             .args(line.split(' '))
             .current_dir(scratch.path())
-            .output()
-            .unwrap();
-        assert!(output.status.success(), "{output:?}");
+            .succeed();
 
         let properties = fs::read_to_string(scratch.path().join("data/meta.properties")).unwrap();
-        assert!(
-            properties.contains("cluster.id=q1Sh-9_ISia_zwGINzRvyQ"),
-            "{properties}"
-        );
+        assert_contains(&properties, "cluster.id=q1Sh-9_ISia_zwGINzRvyQ");
         fs::remove_dir_all(scratch.path().join("data")).unwrap();
     }
 }

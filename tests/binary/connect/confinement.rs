@@ -12,7 +12,9 @@ use serde_json::{Value, json};
 
 use super::run;
 use crate::support::cluster::wait_for;
-use crate::support::{Scratch, Server, Starting, contents, foreign, milena};
+use crate::support::{
+    Run, Scratch, Server, Starting, assert_contains, contents, foreign, milena, wait_until,
+};
 
 const SECRET: &str = "made-up-secret";
 const OWN: &str = "the server's own configuration";
@@ -273,10 +275,8 @@ fn no_connector_names_a_secret_of_the_node() {
         "PUT /connector-plugins/FileStreamSource/config/validate",
         &config,
     );
-    assert!(
-        answer.contains("\"error_count\":1") && answer.contains(OWN),
-        "{answer}"
-    );
+    assert_contains(&answer, "\"error_count\":1");
+    assert_contains(&answer, OWN);
     let announced = server
         .said
         .iter()
@@ -359,8 +359,8 @@ fn a_link_that_appears_later_leads_to_no_secret() {
     api.create("directory", &directory_source("in"));
     api.create("missing", &source("later.txt", "lines"));
     api.create("copy", &sink("copy.txt"));
-    wait_for("the first line is copied", || {
-        (folder.read("copy.txt") == "first\n").then_some(())
+    wait_until("the first line is copied", || {
+        folder.read("copy.txt") == "first\n"
     });
 
     folder.link("in/second.txt", "server.properties");
@@ -369,18 +369,15 @@ fn a_link_that_appears_later_leads_to_no_secret() {
     folder.write("tolerant/b.txt", "last\n");
     api.assert_fails("directory", OWN);
     api.assert_fails("missing", OWN);
-    wait_for("only the last line follows", || {
-        (folder.read("copy.txt") == "first\nlast\n").then_some(())
+    wait_until("only the last line follows", || {
+        folder.read("copy.txt") == "first\nlast\n"
     });
 
     // A sink's directory becomes a link while it is in use.
     api.create("archive", &directory_sink("out"));
-    wait_for("the archive has both lines", || {
+    wait_until("the archive has both lines", || {
         let files = contents(Path::new(&folder.path("out")));
-        files
-            .values()
-            .any(|bytes| bytes == b"first\nlast\n")
-            .then_some(())
+        files.values().any(|bytes| bytes == b"first\nlast\n")
     });
     fs::rename(folder.path("out"), folder.path("moved")).unwrap();
     folder.link("out", "data");
@@ -454,8 +451,8 @@ fn without_an_authorizer_a_secured_node_allows_only_listed_paths() {
     api.assert_refuses(&source("data/meta.properties", "lines"), OWN);
     api.create("in", &source("files/in.txt", "lines"));
     api.create("out", &directory_sink("new/archive/today"));
-    wait_for("the line is archived", || {
-        (folder.read("new/archive/today/lines-0-0000000001.txt") == "a line\n").then_some(())
+    wait_until("the line is archived", || {
+        folder.read("new/archive/today/lines-0-0000000001.txt") == "a line\n"
     });
     assert!(server.stop().success());
 
@@ -508,8 +505,7 @@ fn a_store_from_the_dynamic_configuration_is_protected() {
         /CN=localhost -keyout -";
     let made = foreign("openssl", "openssl")
         .args(request.split(' '))
-        .output()
-        .unwrap();
+        .feed("");
     for name in ["keys/first.pem", "keys/second.pem"] {
         folder.write(name, str::from_utf8(&made.stdout).unwrap());
     }

@@ -13,13 +13,13 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use crate::support::cluster::wait_for;
-use crate::support::{ANY_PORT, Scratch, Server, milena};
+use crate::support::{ANY_PORT, Run, Scratch, Server, assert_contains, milena, wait_until};
 
 mod topic_patterns;
 
 /// Runs a command. Fails with all that it has printed.
 fn run(arguments: &[&str]) -> Result<String, String> {
-    let output = milena(arguments).output().unwrap();
+    let output = milena(arguments).feed("");
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     if output.status.success() {
         Ok(text)
@@ -55,12 +55,7 @@ fn lines_go_through_a_topic_and_bad_ones_to_dead_letters() {
     let write =
         |name: &str, text: String| fs::write(path(name), text).map(|()| path(name)).unwrap();
     let mut server = start(scratch.path());
-    let url = server
-        .wait_for("connect at ")
-        .rsplit(' ')
-        .next()
-        .unwrap()
-        .to_owned();
+    let url = server.text_after("connect at ");
     let connector =
         |arguments: &[&str]| run(&[&["connector", "--connect", &url], arguments].concat());
     let json_of = |arguments: &[&str]| -> Value {
@@ -108,8 +103,8 @@ fn lines_go_through_a_topic_and_bad_ones_to_dead_letters() {
             "--json",
         ])
     };
-    wait_for("the source commits", || {
-        (json_of(&["offsets", "in", "--json"])["offsets"] != json!([])).then_some(())
+    wait_until("the source commits", || {
+        json_of(&["offsets", "in", "--json"])["offsets"] != json!([])
     });
 
     let sink = format!(
@@ -121,10 +116,7 @@ fn lines_go_through_a_topic_and_bad_ones_to_dead_letters() {
     let sink = write("out.properties", sink);
     assert_eq!(connector(&["create", &sink]).unwrap(), "created out\n");
     let failure = wait_for("the sink fails", || connector(&["status", "out"]).err());
-    assert!(
-        failure.contains("VALUE_CONVERTER for offset 1 of lines-0"),
-        "{failure}"
-    );
+    assert_contains(&failure, "VALUE_CONVERTER for offset 1 of lines-0");
     let tolerant = [
         "--set=errors.tolerance=all",
         "--set=errors.deadletterqueue.topic.name=dead",
@@ -135,7 +127,7 @@ fn lines_go_through_a_topic_and_bad_ones_to_dead_letters() {
         json_of(&["offsets", "out", "--json"])["offsets"][0]["offset"]["kafka_offset"].as_i64()
             >= Some(3)
     };
-    wait_for("the sink commits", || has_committed().then_some(()));
+    wait_until("the sink commits", has_committed);
     assert_eq!(fs::read_to_string(path("out.txt")).unwrap(), "1\n2\n");
     let dead = consume("dead").unwrap();
     assert!(
@@ -160,8 +152,8 @@ fn lines_go_through_a_topic_and_bad_ones_to_dead_letters() {
     assert!(deleted.starts_with("deleted {"), "{deleted}");
 
     connector(&["resume", "in"]).unwrap();
-    wait_for("the file is read again", || {
-        (fs::read_to_string(path("out.txt")).unwrap() == "1\n2\n1\n2\n").then_some(())
+    wait_until("the file is read again", || {
+        fs::read_to_string(path("out.txt")).unwrap() == "1\n2\n1\n2\n"
     });
     connector(&["delete", "in"]).unwrap();
     let list = connector(&["list"]).unwrap();

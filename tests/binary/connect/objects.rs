@@ -1,6 +1,6 @@
 //! The S3 sink in a worker, against a store that fails once.
 
-use std::fs::{self, File};
+use std::fs::{self};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::mpsc::{self, Receiver};
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::{run, start};
 use crate::support::cluster::wait_for;
-use crate::support::{Scratch, milena};
+use crate::support::{Run, Scratch};
 
 /// The path and the body of a request to write.
 type Put = (String, String);
@@ -81,16 +81,9 @@ fn a_failed_write_is_repeated_under_its_key_and_held_records_are_not_committed()
         })
     };
 
-    let lines = scratch.path().join("lines");
-    fs::write(&lines, "a\nb\nc\n").unwrap();
-    let mut produce = milena(&["produce", "lines", "-b", &server.address]);
-    assert!(
-        produce
-            .stdin(File::open(&lines).unwrap())
-            .status()
-            .unwrap()
-            .success()
-    );
+    server
+        .command(&["produce", "lines"])
+        .succeed_with("a\nb\nc\n");
 
     // The directory is the second in which a record is read.
     let (store_url, puts) = start_store();

@@ -5,20 +5,15 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::{run, start};
-use crate::support::Scratch;
 use crate::support::cluster::wait_for;
+use crate::support::{Scratch, assert_contains, wait_until};
 
 #[test]
 fn patterns_select_and_rename_topics_as_in_java() {
     let scratch = Scratch::new("connect-patterns");
     let path = |name: &str| scratch.path().join(name).to_str().unwrap().to_owned();
     let mut server = start(scratch.path());
-    let url = server
-        .wait_for("connect at ")
-        .rsplit(' ')
-        .next()
-        .unwrap()
-        .to_owned();
+    let url = server.text_after("connect at ");
     let create = |name: &str, mut config: Value| {
         config["value.converter"] = json!("StringConverter");
         fs::write(
@@ -59,12 +54,11 @@ fn patterns_select_and_rename_topics_as_in_java() {
         });
         create(name, config);
     }
-    wait_for("the topics", || {
+    wait_until("the topics", || {
         let topics = run(&["topic", "list", "-b", &server.address]).unwrap();
         ["log.tmp", "in.skipped", "log.kept"]
             .iter()
             .all(|topic| topics.contains(topic))
-            .then_some(())
     });
 
     let sink = |pattern| {
@@ -95,10 +89,8 @@ fn patterns_select_and_rename_topics_as_in_java() {
         ]);
         Some(status.unwrap_or_else(|failed| failed)).filter(|status| status.contains("FAILED"))
     });
-    assert!(
-        status.contains(
-            "In topics.regex, the regular expression '(?=x)(x+x+)+y' needs too much work"
-        ),
-        "{status}"
+    assert_contains(
+        &status,
+        "In topics.regex, the regular expression '(?=x)(x+x+)+y' needs too much work",
     );
 }

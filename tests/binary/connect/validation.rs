@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::run;
 use crate::support::cluster::wait_for;
-use crate::support::{ANY_PORT, Scratch, Server, free_port};
+use crate::support::{ANY_PORT, Scratch, Server, assert_contains, free_port};
 
 const IDLE_KEY: &str = "value.converter.replace.null.with.default";
 const WARNING: &str = "`value.converter.replace.null.with.default` has no effect: it counts only \
@@ -18,12 +18,7 @@ fn start(scratch: &Scratch) -> (Server, String) {
         ANY_PORT,
         &["--set=http.listeners=connect://127.0.0.1:0"],
     );
-    let url = node
-        .wait_for("connect at ")
-        .rsplit(' ')
-        .next()
-        .unwrap()
-        .to_owned();
+    let url = node.text_after("connect at ");
     (node, url)
 }
 
@@ -76,7 +71,7 @@ fn a_key_without_effect_is_named_by_each_command_and_in_the_log() {
 
     node.terminate();
     let (_, log) = node.ended();
-    assert!(log.contains(WARNING), "{log}");
+    assert_contains(&log, WARNING);
 }
 
 #[test]
@@ -90,12 +85,7 @@ fn sql_passes_on_the_warnings_of_a_new_connector() {
         &format!("--set=milena.sql.config={}", settings.display()),
     ];
     let mut node = Server::start(&scratch.path().join("other"), ANY_PORT, &flags);
-    let sql = node
-        .wait_for("sql at ")
-        .rsplit(' ')
-        .next()
-        .unwrap()
-        .to_owned();
+    let sql = node.text_after("sql at ");
 
     let statement = format!(
         "CREATE SINK CONNECTOR lines WITH ('connector.class'='FileStreamSink', 'topics'='t', \
@@ -103,10 +93,8 @@ fn sql_passes_on_the_warnings_of_a_new_connector() {
         scratch.path().join("out").display()
     );
     let said = run(&["sql", "-s", &sql, &statement]).unwrap();
-    assert!(
-        said.contains("Created connector LINES") && said.contains(WARNING),
-        "{said}"
-    );
+    assert_contains(&said, "Created connector LINES");
+    assert_contains(&said, WARNING);
 }
 
 #[test]
@@ -129,10 +117,8 @@ fn validation_logs_in_to_the_database_if_the_original_sink_does() {
 
     let confluent = keys("connector.class=io.confluent.connect.jdbc.JdbcSinkConnector");
     let refusal = connector(&url, &["validate"], &confluent).unwrap_err();
-    assert!(
-        refusal.contains("connection.url") && refusal.contains("Could not connect to database"),
-        "{refusal}"
-    );
+    assert_contains(&refusal, "connection.url");
+    assert_contains(&refusal, "Could not connect to database");
 
     let debezium = keys("connector.class=io.debezium.connector.jdbc.JdbcSinkConnector");
     assert_eq!(

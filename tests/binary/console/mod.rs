@@ -5,8 +5,6 @@ mod records;
 mod secured;
 mod sql;
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::path::Path;
 
 use milena_config::HttpUser;
@@ -14,7 +12,7 @@ use milena_http::Credentials;
 use serde_json::{Value, json};
 
 use crate::security::run;
-use crate::support::{ANY_PORT, Scratch, Server, Starting, milena};
+use crate::support::{ANY_PORT, Scratch, Server, Starting, http, milena};
 
 const ALLOW_CHANGES: &str = "--set=milena.console.allow.changes=true";
 
@@ -51,20 +49,8 @@ impl Browser {
 
     /// The status and the body of the response.
     fn send(&self, method: &str, target: &str, body: &str) -> (u16, String) {
-        let mut stream = TcpStream::connect(&self.address).unwrap();
-        let request = format!(
-            "{method} {target} HTTP/1.0\r\n{}Content-Type: application/json\r\n\
-             Content-Length: {}\r\n\r\n{body}",
-            self.headers,
-            body.len()
-        );
-        stream.write_all(request.as_bytes()).unwrap();
-
-        let mut response = String::new();
-        stream.read_to_string(&mut response).unwrap();
-        let (head, body) = response.split_once("\r\n\r\n").unwrap();
-        let status = head.split(' ').nth(1).unwrap().parse().unwrap();
-        (status, body.to_owned())
+        let headers = format!("{}Content-Type: application/json\r\n", self.headers);
+        http::send(&self.address, &format!("{method} {target}"), &headers, body).unwrap()
     }
 
     /// The JSON of a response, or the status of an error.

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::{ALLOW_CHANGES, Browser};
 use crate::security::run;
 use crate::support::cluster::wait_for;
-use crate::support::{Scratch, Server, Starting, free_port, milena};
+use crate::support::{Scratch, Server, Starting, free_port, milena, wait_until};
 
 const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required \
                      username=admin password=\"admin-pw\"";
@@ -119,9 +119,7 @@ fn a_user_sees_and_changes_only_what_its_acls_allow() {
 
     let root = browser.as_user("admin");
     let listed_lag = |user: &Browser| user.get("groups").unwrap()["items"][0]["lag"].clone();
-    wait_for("the lag is sampled", || {
-        (listed_lag(&root) == 8).then_some(())
-    });
+    wait_until("the lag is sampled", || listed_lag(&root) == 8);
     assert_eq!(listed_lag(&ann), 1);
 
     for (user, lag, sees_payroll) in [(&root, 8.0, true), (&ann, 1.0, false)] {
@@ -164,7 +162,7 @@ fn the_failures_of_a_broker_name_no_hidden_topic() {
         explanation.unwrap().to_string()
     };
     let assert_hidden = |topic: &str| {
-        wait_for(topic, || explain("admin").contains(topic).then_some(()));
+        wait_until(topic, || explain("admin").contains(topic));
         let of_ann = explain("ann");
         assert!(!of_ann.contains(topic), "{of_ann}");
     };
@@ -197,7 +195,7 @@ fn the_failures_of_a_broker_name_no_hidden_topic() {
     assert_hidden("bonuses");
 
     admin("acl allow ann --topic bonuses -o describe");
-    wait_for("Ann sees the failed log", || {
-        explain("ann").contains("bonuses").then_some(())
+    wait_until("Ann sees the failed log", || {
+        explain("ann").contains("bonuses")
     });
 }

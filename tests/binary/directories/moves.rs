@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use milena_rpc::RpcClient;
 use milena_types::ErrorCode;
 use milena_wire::messages::alter_replica_log_dirs_request::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
@@ -14,8 +13,9 @@ use milena_wire::messages::describe_log_dirs_request::DescribeLogDirsRequest;
 use milena_wire::{Request, Str};
 
 use super::{TOPIC, consume, partitions, produce, start, topic};
-use crate::support::cluster::wait_for;
-use crate::support::{NO_CONSOLE, Scratch, Server, Starting, host, milena};
+use crate::support::{
+    Ask, NO_CONSOLE, Run, Scratch, Server, Starting, host, milena, rpc, wait_until,
+};
 
 const SEGMENT: &str = "00000000000000000000.log";
 /// The name of a copy, without its suffix.
@@ -216,16 +216,12 @@ fn future_log(folder: &Path) -> PathBuf {
 
 fn until_moved(metadata_folder: &Path) {
     let moves = metadata_folder.join(".milena-moves");
-    wait_for("the end of all moves", || (!moves.exists()).then_some(()));
+    wait_until("the end of all moves", || !moves.exists());
 }
 
 fn alter_broker(server: &Server, flag: &str, setting: &str) {
     let arguments = ["cluster", "alter", "--broker", "1", flag, setting];
-    let output = milena(&arguments)
-        .args(["-b", &server.address])
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{output:?}");
+    server.command(&arguments).succeed();
 }
 
 fn request_moves(server: &Server, indexes: &[i32], to: &Path) {
@@ -257,11 +253,7 @@ fn try_moves(server: &Server, name: &str, moves: &[(&[i32], &Path)]) -> Vec<Erro
 }
 
 fn call<R: Request>(server: &Server, request: &R) -> R::Response {
-    let (address, port) = server.address.rsplit_once(':').unwrap();
     let host = host();
-    let runtime = host.runtime();
-    host.block_on(async {
-        let client = RpcClient::connect(&runtime, address, port.parse().unwrap(), "moves").await;
-        client.unwrap().call(request).await.unwrap()
-    })
+    let client = rpc::connect(&host, &server.address, "moves");
+    host.block_on(client.answer(request))
 }

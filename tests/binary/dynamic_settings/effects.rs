@@ -7,16 +7,12 @@ use milena_batch::{BatchBuilder, Compression};
 use milena_host::Host;
 use milena_rpc::RpcClient;
 use milena_types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Sequence};
+use milena_wire::Str;
 use milena_wire::messages::describe_producers_request::{DescribeProducersRequest, TopicRequest};
-use milena_wire::messages::produce_request::{
-    PartitionProduceData, ProduceRequest, TopicProduceData,
-};
-use milena_wire::{Records, Str};
 
 use super::{connect, port_of};
-use crate::support::cluster::wait_for;
 use crate::support::session::Session;
-use crate::support::{ANY_PORT, Server, host};
+use crate::support::{Server, assert_contains, host, rpc, wait_until};
 
 fn run(session: &Session, line: &str, input: &str) -> String {
     let arguments: Vec<&str> = line.split(' ').collect();
@@ -43,7 +39,7 @@ fn a_cleaner_that_sleeps_follows_a_shorter_backoff() {
         "cluster alter --set log.cleaner.backoff.ms=100",
         "",
     );
-    wait_for("compaction", || (!read().contains("old")).then_some(()));
+    wait_until("compaction", || !read().contains("old"));
 }
 
 /// Writes the first record of a producer to the topic `t`, as a client that adds partitions to its
@@ -55,20 +51,8 @@ fn produce(host: &Host, client: &RpcClient, transactional_id: Option<&str>) -> b
     let now = host.runtime().clock.wall();
     batch.append(now, None, Some(b"value"), &[]);
 
-    let request = ProduceRequest {
-        transactional_id: transactional_id.map(Str::copy_from),
-        acks: -1,
-        timeout_ms: 30_000,
-        topic_data: vec![TopicProduceData {
-            name: Str::from("t"),
-            partition_data: vec![PartitionProduceData {
-                records: Some(Records::from(batch.build(Offset(0)))),
-                ..Default::default()
-            }],
-            ..Default::default()
-        }],
-        ..Default::default()
-    };
+    let mut request = rpc::produce("t", batch.build(Offset(0)));
+    request.transactional_id = transactional_id.map(Str::copy_from);
     let reply = host.block_on(client.call_at(11, &request)).unwrap();
     reply.responses[0].partition_responses[0].error_code == ErrorCode::None.code()
 }
@@ -117,7 +101,7 @@ fn producers_expire_by_the_changed_time() {
         "cluster alter --set producer.id.expiration.ms=1",
         "",
     );
-    wait_for("the producer expires", || (producers() == 0).then_some(()));
+    wait_until("the producer expires", || producers() == 0);
 }
 
 #[test]
@@ -143,12 +127,12 @@ fn connection_limits_apply_at_once_and_after_a_restart() {
             !matches!(connected, Ok(Ok(_)))
         };
 
-        wait_for(key, || (!is_limited(&session.server)).then_some(()));
+        wait_until(key, || !is_limited(&session.server));
         run(&session, &format!("cluster alter --set {key}=3"), "");
-        wait_for(key, || is_limited(&session.server).then_some(()));
+        wait_until(key, || is_limited(&session.server));
 
         session.server.kill();
-        let server = Server::start(session.data.path(), ANY_PORT, &[]);
+        let server = Server::with(session.data.path(), &[]);
         assert!(is_limited(&server), "{key}");
     }
 }
@@ -177,5 +161,5 @@ fn a_key_without_effect_is_shown_with_its_source_and_logged_once() {
     session.server.terminate();
     let (_, log) = session.server.ended();
     assert_eq!(log.matches("has no effect").count(), 1, "{log}");
-    assert!(log.contains("`background.threads` has no effect"), "{log}");
+    assert_contains(&log, "`background.threads` has no effect");
 }

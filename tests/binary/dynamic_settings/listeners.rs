@@ -6,7 +6,7 @@ use std::path::Path;
 use super::connect;
 use crate::security::{make_certificates, run};
 use crate::support::metrics::Scrape;
-use crate::support::{Scratch, Server, Starting, free_port, host, milena};
+use crate::support::{Scratch, Server, Starting, assert_contains, free_port, host, milena};
 
 const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
 
@@ -56,14 +56,7 @@ impl Node {
     }
 
     fn alter(&self, change: &[&str]) -> Result<String, String> {
-        let mut command = milena(&[
-            "cluster",
-            "alter",
-            "--broker",
-            "1",
-            "-b",
-            &self.server.address,
-        ]);
+        let mut command = self.server.command(&["cluster", "alter", "--broker", "1"]);
         run(command.args(change), self.scratch.path(), "")
     }
 
@@ -112,7 +105,7 @@ fn the_users_of_a_listener_change_at_once_and_stay_after_a_restart() {
         ("sasl.enabled.mechanisms=GSSAPI".to_owned(), "not supported"),
     ] {
         let refused = node.alter(&["--set", &wrong]).unwrap_err();
-        assert!(refused.contains(reason), "{refused}");
+        assert_contains(&refused, reason);
     }
 
     node.alter(&["--set", &format!("{JAAS}={PLAIN} user_bob=\"bob-pw\";")])
@@ -139,7 +132,7 @@ fn a_node_that_cannot_demand_certificates_as_it_was_told_does_not_start() {
         "listener.name.client.ssl.truststore.location=trusted.crt",
     ];
     let refused = node.alter(&change).unwrap_err();
-    assert!(refused.contains("trusted.crt"), "{refused}");
+    assert_contains(&refused, "trusted.crt");
 
     let trusted = node.scratch.path().join("trusted.crt");
     fs::copy(node.scratch.path().join("ca.crt"), &trusted).unwrap();
@@ -194,7 +187,7 @@ fn a_listener_is_opened_and_closed() {
 
     let busy = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let refused = with(&node, &busy.local_addr().unwrap().to_string()).unwrap_err();
-    assert!(refused.contains("in use"), "{refused}");
+    assert_contains(&refused, "in use");
 
     with(&node, &format!("127.0.0.1:{port}")).unwrap();
     assert!(connect(&host, port).is_some());

@@ -1,4 +1,4 @@
-//! Repeats what `tests/golden/DynamicSettings.java` asked a running Kafka 4.4.0, and compares the
+//! Repeats what `tests/data/golden/DynamicSettings.java` asked a running Kafka 4.4.0, and compares the
 //! answers. That file explains the lines.
 
 use std::collections::BTreeSet;
@@ -18,7 +18,7 @@ use milena_wire::messages::incremental_alter_configs_request::{
 use super::connect;
 use crate::support::{Scratch, Server, free_port, host};
 
-const RECORDED: &str = include_str!("../../golden/dynamic-settings.txt");
+const RECORDED: &str = include_str!("../../data/golden/dynamic-settings.txt");
 
 /// Kafka's number of the resource type BROKER.
 const BROKER: i8 = 4;

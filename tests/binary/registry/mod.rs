@@ -3,13 +3,9 @@
 
 mod schemas;
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
-use std::process::{Command, Stdio};
-
 use serde_json::{Value, json};
 
-use crate::support::{ANY_PORT, Scratch, Server, milena};
+use crate::support::{Run, Scratch, Server, http, signal};
 
 pub fn registry_of(server: &mut Server) -> String {
     server
@@ -25,57 +21,25 @@ fn register(address: &str, subject: &str, schema: &str) -> Value {
 }
 
 fn post(address: &str, subject: &str, body: &Value) -> Value {
-    let mut stream = TcpStream::connect(address).unwrap();
-    let body = body.to_string();
-    let head = format!(
-        "POST /subjects/{subject}/versions HTTP/1.0\r\nContent-Length: {}",
-        body.len()
-    );
-    write!(stream, "{head}\r\n\r\n{body}").unwrap();
-
-    let mut response = String::new();
-    stream.read_to_string(&mut response).unwrap();
-    serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap()
+    let line = format!("POST /subjects/{subject}/versions");
+    let (_, answer) = http::send(address, &line, "", &body.to_string()).unwrap();
+    serde_json::from_str(&answer).unwrap()
 }
 
 /// Fails with the standard error of `milena produce`.
 fn produce(server: &Server, value: &[u8]) -> Result<(), String> {
-    let mut command = milena(&["produce", "orders", "-b", &server.address]);
-    let mut child = command
-        .stdin(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    child.stdin.take().unwrap().write_all(value).unwrap();
-
-    let output = child.wait_with_output().unwrap();
-    if output.status.success() {
-        Ok(())
-    } else {
-        Err(String::from_utf8_lossy(&output.stderr).into_owned())
-    }
+    let mut producer = server.command(&["produce", "orders"]);
+    producer.outcome(value).map(drop)
 }
 
 fn kill(pid: &str) {
-    assert!(
-        Command::new("kill")
-            .args(["-KILL", pid])
-            .status()
-            .unwrap()
-            .success()
-    );
+    signal(pid.trim().parse().unwrap(), "-KILL");
 }
 
 #[test]
 fn schemas_guard_a_topic_and_survive_kills() {
     let data = Scratch::new("registry");
-    let start = || {
-        Server::start(
-            data.path(),
-            ANY_PORT,
-            &["--set", "http.listeners=registry://127.0.0.1:0"],
-        )
-    };
+    let start = || Server::with(data.path(), &["http.listeners=registry://127.0.0.1:0"]);
     let mut server = start();
     let registry = registry_of(&mut server);
     assert_eq!(register(&registry, "orders-value", r#""int""#)["id"], 1);
@@ -94,14 +58,10 @@ fn schemas_guard_a_topic_and_survive_kills() {
         1
     );
 
-    let mut create = milena(&["topic", "create", "orders", "-b", &server.address]);
-    assert!(
-        create
-            .args(["--set", "confluent.value.schema.validation=true"])
-            .status()
-            .unwrap()
-            .success()
-    );
+    let mut create = server.command(&["topic", "create", "orders"]);
+    create
+        .args(["--set", "confluent.value.schema.validation=true"])
+        .succeed();
     assert_eq!(produce(&server, b"\0\0\0\0\x01x"), Ok(()));
     assert!(
         produce(&server, b"plain")

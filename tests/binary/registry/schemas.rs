@@ -7,7 +7,7 @@ use milena_client::{
 use milena_runtime::Runtime;
 
 use crate::support::session::Session;
-use crate::support::{Scratch, milena};
+use crate::support::{Run, Scratch, milena, stderr};
 
 /// Runs `milena schema`, checks its exit code and that it prints `expected`.
 #[track_caller]
@@ -15,8 +15,7 @@ fn schema(url: &str, files: &Scratch, arguments: &str, code: i32, expected: &str
     let output = milena(&["schema", "-r", url])
         .args(arguments.split(' '))
         .current_dir(files.path())
-        .output()
-        .unwrap();
+        .feed("");
     let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     assert!(
         output.status.code() == Some(code) && printed.contains(expected),
@@ -191,7 +190,7 @@ fn a_schema_that_only_another_topic_has_is_reported_once() {
         let output = session.run(&read, b"");
         assert_eq!(output.stdout, b"\"Large\"\n".repeat(2));
 
-        let said = String::from_utf8(output.stderr).unwrap();
+        let said = stderr(&output);
         assert_eq!(said.matches("belongs to sizes-value").count(), warnings);
     }
 }

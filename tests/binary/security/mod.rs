@@ -4,35 +4,14 @@
 mod stores;
 
 use std::fs;
-use std::io::Write;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-use crate::support::{Scratch, Starting, foreign, free_port, milena};
+use crate::support::{Run, Scratch, Starting, assert_contains, foreign, free_port, milena};
 
 /// The output of a command that succeeds, or the errors of one that fails.
 pub(crate) fn run(command: &mut Command, folder: &Path, input: &str) -> Result<String, String> {
-    command
-        .current_dir(folder)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
-    let mut child = command.spawn().expect("the command starts");
-
-    // a command may fail before it reads
-    let _ = child
-        .stdin
-        .take()
-        .expect("it is piped")
-        .write_all(input.as_bytes());
-
-    let output = child.wait_with_output().expect("the command ends");
-    let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("the output is UTF-8");
-    if output.status.success() {
-        Ok(text(output.stdout))
-    } else {
-        Err(text(output.stderr))
-    }
+    command.current_dir(folder).outcome(input)
 }
 
 /// `ca.crt`, and `node.pem` with a key and a certificate for 127.0.0.1.
@@ -127,10 +106,7 @@ fn a_command_warns_of_a_system_property_in_its_jaas_file() {
     let mut command = milena(&["topic", "list", "--command-config", "client"]);
     command.env("KAFKA_OPTS", "-Djava.security.auth.login.config=jaas");
     let errors = run(&mut command, folder, "").unwrap_err();
-    assert!(
-        errors.contains("system properties are not supported"),
-        "{errors}"
-    );
+    assert_contains(&errors, "system properties are not supported");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::{make_certificates, run};
-use crate::support::{Scratch, Starting, free_port, milena};
+use crate::support::{Scratch, Starting, assert_contains, free_port, milena};
 
 const KEYTOOL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/data/keytool");
 
@@ -79,8 +79,6 @@ fn jks_stores_work_on_both_sides_and_refusals_are_logged_with_their_cause() {
         refusals >= 2 && log.contains("no TLS with the client at"),
         "{log}"
     );
-    assert!(
-        log.contains("CN=expired expired on") && log.contains("has an unsupported kind of key"),
-        "{log}"
-    );
+    assert_contains(&log, "CN=expired expired on");
+    assert_contains(&log, "has an unsupported kind of key");
 }

@@ -4,8 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use super::run;
-use crate::support::cluster::wait_for;
-use crate::support::{Scratch, Server, Starting, free_port, milena};
+use crate::support::{Scratch, Server, Starting, assert_contains, free_port, milena, wait_until};
 
 const ORDERS: &str =
     "CREATE STREAM orders (n INT) WITH (kafka_topic='orders', value_format='JSON', partitions=1);";
@@ -50,12 +49,7 @@ fn start(folder: &Path, ports: [u16; 2], more_settings: &str) -> Site {
 }
 
 fn address_of(server: &mut Server) -> String {
-    server
-        .wait_for("sql at http://")
-        .split_once("sql at http://")
-        .unwrap()
-        .1
-        .to_owned()
+    server.text_after("sql at http://")
 }
 
 impl Site {
@@ -138,14 +132,12 @@ impl Site {
     }
 
     fn wait_until_copied(&self, stream: &str, expected: &str) {
-        wait_for(expected, || (self.copied(stream) == expected).then_some(()));
+        wait_until(expected, || self.copied(stream) == expected);
     }
 
     fn wait_until_stopped(&self, reason: &str) {
-        wait_for(reason, || {
-            self.sql("root", "EXPLAIN CSAS_ANNS_2")
-                .contains(reason)
-                .then_some(())
+        wait_until(reason, || {
+            self.sql("root", "EXPLAIN CSAS_ANNS_2").contains(reason)
         });
     }
 }
@@ -255,9 +247,9 @@ fn a_server_that_cannot_read_the_acls_starts_no_query_for_a_user() {
     let problem = site
         .try_sql("root", &format!("{ORDERS} {ROOTS}"))
         .unwrap_err();
-    assert!(
-        problem.contains("the server's own login needs Describe on the cluster"),
-        "{problem}"
+    assert_contains(
+        &problem,
+        "the server's own login needs Describe on the cluster",
     );
 
     site.admin("acl allow sql --cluster --operation describe", "");

@@ -9,35 +9,12 @@ mod time_limits;
 mod persistent;
 mod test_files;
 
-use std::io::Write;
-use std::process::Stdio;
-
 use crate::support::cluster::wait_for;
-use crate::support::{ANY_PORT, Scratch, Server, milena};
+use crate::support::{Run, Scratch, Server, assert_contains, milena};
 
 /// The standard output, or else the standard error.
 fn run(arguments: &[&str], input: &str) -> Result<String, String> {
-    let mut command = milena(arguments);
-    let mut child = command
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    child
-        .stdin
-        .take()
-        .unwrap()
-        .write_all(input.as_bytes())
-        .unwrap();
-
-    let output = child.wait_with_output().unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    if output.status.success() {
-        Ok(text(output.stdout))
-    } else {
-        Err(text(output.stderr))
-    }
+    milena(arguments).outcome(input)
 }
 
 #[test]
@@ -60,17 +37,8 @@ fn topics_answer_queries_and_persistent_queries_survive_a_restart() {
             "group.streams.initial.rebalance.delay.ms=0",
             &config,
         ];
-        let mut node = Server::start(
-            data.path(),
-            ANY_PORT,
-            &settings.map(|setting| ["--set", setting]).concat(),
-        );
-        let url = node
-            .wait_for("sql at ")
-            .split_once("sql at ")
-            .unwrap()
-            .1
-            .to_owned();
+        let mut node = Server::with(data.path(), &settings);
+        let url = node.text_after("sql at ");
         (node, url)
     };
     let (node, url) = start();
@@ -104,9 +72,9 @@ fn topics_answer_queries_and_persistent_queries_survive_a_restart() {
         SELECT status FROM totals WHERE total = 7 EMIT CHANGES LIMIT 1;
         DROP STREAM order_s;";
     let problem = run(&["sql", "-s", &url], script).unwrap_err();
-    assert!(
-        problem.contains("line 5:21: ORDER_S does not exist. Did you mean ORDERS?"),
-        "{problem}"
+    assert_contains(
+        &problem,
+        "line 5:21: ORDER_S does not exist. Did you mean ORDERS?",
     );
 
     assert!(node.stop().success());

@@ -6,7 +6,9 @@ use std::fs;
 
 use super::run;
 use crate::support::cluster::wait_for;
-use crate::support::{ANY_PORT, Scratch, Server, Starting, free_port, milena};
+use crate::support::{
+    Run, Scratch, Server, Starting, assert_contains, free_port, milena, wait_until,
+};
 
 /// A time in the year 2100.
 const FUTURE: i64 = 4_102_444_800_000;
@@ -54,19 +56,9 @@ impl Node {
             &config,
         ];
 
-        let arguments = Vec::from_iter(
-            settings
-                .iter()
-                .chain(more)
-                .flat_map(|setting| ["--set", *setting]),
-        );
-        let mut server = Server::start(&scratch.path().join("data"), ANY_PORT, &arguments);
-        let url = server
-            .wait_for("sql at ")
-            .split_once("sql at ")
-            .unwrap()
-            .1
-            .to_owned();
+        let settings = [&settings, more].concat();
+        let mut server = Server::with(&scratch.path().join("data"), &settings);
+        let url = server.text_after("sql at ");
         Node {
             server,
             url,
@@ -114,19 +106,11 @@ impl Node {
 
     /// The lines of the result without its heading.
     fn sql(&self, script: &str) -> Vec<String> {
-        let output = run(
-            &[
-                "sql",
-                "-b",
-                &self.server.address,
-                "-s",
-                &self.url,
-                "--format",
-                "csv",
-            ],
-            script,
-        )
-        .unwrap();
+        let output = self
+            .server
+            .command(&["sql", "-s", &self.url, "--format", "csv"])
+            .outcome(script)
+            .unwrap();
         output.lines().skip(1).map(str::to_owned).collect()
     }
 
@@ -267,8 +251,8 @@ fn a_second_server_does_not_change_the_rows_of_a_backlog() {
         .path()
         .join("second")
         .join(node.group_of_named());
-    wait_for("the second server to run the query too", || {
-        second_state.exists().then_some(())
+    wait_until("the second server to run the query too", || {
+        second_state.exists()
     });
 }
 
@@ -350,8 +334,8 @@ fn other_joins_find_all_partners_in_a_backlog() {
 
     let expected =
         Vec::from_iter((STEPS - 7..STEPS).map(|step| format!("{},{step},s{}", step % 7, step % 5)));
-    wait_for("two tables", || {
-        (node.sql("SELECT * FROM located ORDER BY version") == expected).then_some(())
+    wait_until("two tables", || {
+        node.sql("SELECT * FROM located ORDER BY version") == expected
     });
 }
 
@@ -493,14 +477,14 @@ fn a_record_that_state_cannot_take_leaves_the_state_usable() {
     {
         let problems = node.problems(&sink, 2);
         for offset in [1, 2] {
-            assert!(
-                problems.contains(&format!("topic events, partition 0, offset {offset}")),
-                "{problems}"
+            assert_contains(
+                &problems,
+                &format!("topic events, partition 0, offset {offset}"),
             );
         }
 
-        wait_for(&sink, || {
-            (node.sql(&format!("SELECT n FROM {sink}")) == ["2"]).then_some(())
+        wait_until(&sink, || {
+            node.sql(&format!("SELECT n FROM {sink}")) == ["2"]
         });
     }
 }
@@ -534,8 +518,8 @@ fn a_query_goes_on_when_its_topic_gets_a_lower_limit() {
         node.problems("copies", 1)
             .contains("topic events, partition 0, offset 1")
     );
-    wait_for("the row after it", || {
-        (node.sql("SELECT id FROM copies WHERE id > 1 LIMIT 1") == ["3"]).then_some(())
+    wait_until("the row after it", || {
+        node.sql("SELECT id FROM copies WHERE id > 1 LIMIT 1") == ["3"]
     });
 }
 
@@ -600,11 +584,8 @@ fn without_describe_configs_a_query_skips_only_what_the_broker_has_objected_to()
     // No JSON has a schema id, so the record is not at fault. It must still be there when the topic
     // is put right.
     let is_stopped = |line: &String| line.contains("CSAS_VALIDATED") && line.contains("ERROR");
-    wait_for("the error", || {
-        node.sql("SHOW QUERIES")
-            .iter()
-            .any(is_stopped)
-            .then_some(())
+    wait_until("the error", || {
+        node.sql("SHOW QUERIES").iter().any(is_stopped)
     });
     node.cli(
         &[

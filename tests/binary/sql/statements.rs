@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::run;
 use crate::support::cluster::wait_for;
-use crate::support::{ANY_PORT, Scratch, Server, milena};
+use crate::support::{Run, Scratch, Server, assert_contains, milena, stderr};
 
 /// A node with a SQL server. Its log directory is `data` in its folder.
 struct Node {
@@ -33,20 +33,9 @@ impl Node {
             "offsets.topic.num.partitions=1",
             &file,
         ];
-        let arguments = Vec::from_iter(
-            usual
-                .iter()
-                .chain(node_settings)
-                .flat_map(|setting| ["--set", *setting]),
-        );
-
-        let mut server = Server::start(&folder.join("data"), ANY_PORT, &arguments);
-        let url = server
-            .wait_for("sql at ")
-            .split_once("sql at ")
-            .unwrap()
-            .1
-            .to_owned();
+        let settings = [&usual, node_settings].concat();
+        let mut server = Server::with(&folder.join("data"), &settings);
+        let url = server.text_after("sql at ");
         Node { server, url }
     }
 
@@ -56,18 +45,9 @@ impl Node {
 
     /// Runs queries in the client, and other statements on the server.
     fn sql(&self, script: &str) -> Result<String, String> {
-        run(
-            &[
-                "sql",
-                "-b",
-                &self.server.address,
-                "-s",
-                &self.url,
-                "--format",
-                "csv",
-            ],
-            script,
-        )
+        self.server
+            .command(&["sql", "-s", &self.url, "--format", "csv"])
+            .outcome(script)
     }
 
     fn wait_for_rows(&self, query: &str, rows: &str) {
@@ -100,14 +80,9 @@ fn a_plain_topic_has_the_same_groups_when_it_is_followed_and_is_not_joined() {
     ));
     assert_eq!(followed.unwrap(), "room,n\n2.5,1\n,1\n2.5,2\n,2\n");
 
-    let output = milena(&["sql", "-b", &node.server.address, groups])
-        .output()
-        .unwrap();
-    let warning = String::from_utf8(output.stderr).unwrap();
-    assert!(
-        warning.contains("visits-0 offset 1 does not parse"),
-        "{warning}"
-    );
+    let output = milena(&["sql", "-b", &node.server.address, groups]).feed("");
+    let warning = stderr(&output);
+    assert_contains(&warning, "visits-0 offset 1 does not parse");
 
     for statement in [
         "SELECT * FROM guests g JOIN visits v WITHIN 1 HOUR ON g.room = v.room EMIT CHANGES LIMIT \
@@ -115,10 +90,8 @@ fn a_plain_topic_has_the_same_groups_when_it_is_followed_and_is_not_joined() {
         "CREATE STREAM copy AS SELECT * FROM guests",
     ] {
         let problem = node.sql(statement).unwrap_err();
-        assert!(
-            problem.contains("guests is a topic") && problem.contains("CREATE STREAM"),
-            "{problem}"
-        );
+        assert_contains(&problem, "guests is a topic");
+        assert_contains(&problem, "CREATE STREAM");
     }
 }
 
@@ -128,9 +101,9 @@ fn an_assertion_waits_for_longer_than_a_request_may_take() {
     let node = Node::start(scratch.path(), "", &["milena.http.timeout.ms=3000"]);
 
     let problem = node.sql("ASSERT TOPIC late TIMEOUT 4 SECONDS").unwrap_err();
-    assert!(problem.contains("Topic late does not exist."), "{problem}");
+    assert_contains(&problem, "Topic late does not exist.");
     let problem = node.sql("ASSERT TOPIC late TIMEOUT 2 DAYS").unwrap_err();
-    assert!(problem.contains("at most 24 hours"), "{problem}");
+    assert_contains(&problem, "at most 24 hours");
 
     let address = node.server.address.clone();
     let creator = std::thread::spawn(move || {
@@ -174,7 +147,7 @@ fn assertions_that_still_wait_do_not_keep_out_a_new_one() {
     let mut answer = String::new();
     answered.set_nonblocking(false).unwrap();
     answered.read_to_string(&mut answer).unwrap();
-    assert!(answer.contains("100 newer requests wait"), "{answer}");
+    assert_contains(&answer, "100 newer requests wait");
 
     assert_eq!(
         node.sql("ASSERT TOPIC orders TIMEOUT 1 HOURS").unwrap(),
@@ -199,9 +172,8 @@ fn a_harmless_property_gives_a_warning_and_others_are_refused() {
         "max.poll.records=9",
         script,
     ])
-    .output()
-    .unwrap();
-    let warnings = String::from_utf8(output.stderr).unwrap();
+    .feed("");
+    let warnings = stderr(&output);
     assert!(output.status.success(), "{warnings}");
     assert_eq!(
         warnings.matches("has no effect here").count(),
@@ -290,7 +262,7 @@ fn a_queries_file_goes_on_after_a_restart_and_follows_its_edits() {
     node.wait_for_rows("SELECT amount FROM copies", "5\n");
     node.wait_for_rows("SELECT amount FROM large", "5\n");
     let problem = node.sql("DROP TABLE totals").unwrap_err();
-    assert!(problem.contains("takes none from clients"), "{problem}");
+    assert_contains(&problem, "takes none from clients");
     node.stop();
 
     // The statements move, one query goes, and another gets a filter.
@@ -325,6 +297,6 @@ fn a_queries_file_goes_on_after_a_restart_and_follows_its_edits() {
             file.to_str().unwrap(),
         ];
         let problem = run(&arguments, "").unwrap_err();
-        assert!(problem.contains(reason), "{problem}");
+        assert_contains(&problem, reason);
     }
 }

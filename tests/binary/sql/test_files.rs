@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use crate::support::{Scratch, milena};
+use crate::support::{Run, Scratch, milena, stdout};
 
 const PIPELINE: &str = "DEFINE least = '10';
 CREATE TYPE amount AS INT;
@@ -33,11 +33,8 @@ fn verdicts(name: &str, files: &[(&str, &str)]) -> String {
         "--set",
         "auto.offset.reset=earliest",
     ];
-    let output = milena(&arguments)
-        .current_dir(project.path())
-        .output()
-        .unwrap();
-    let verdicts = String::from_utf8(output.stdout).unwrap();
+    let output = milena(&arguments).current_dir(project.path()).feed("");
+    let verdicts = stdout(&output);
     assert_eq!(output.status.success(), !verdicts.contains("FAILED"));
     verdicts
 }

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::process::{Command, Output};
 
 use super::time_limits::{SqlNode, reply};
-use crate::support::{Scratch, milena};
+use crate::support::{Scratch, assert_contains, milena};
 
 /// The same text in the forms that must all give the same result.
 fn saved_forms(text: &str) -> Vec<(&'static str, Vec<u8>)> {
@@ -112,10 +112,7 @@ fn the_server_reads_requests_and_statements_in_every_form() {
 
     let refusal =
         super::run(&["sql", "-s", &sql.url], "SHOW STREAMS; DROP STREAM “s”;").unwrap_err();
-    assert!(
-        refusal.contains("line 1:27: The curly quote “ is not part of SQL"),
-        "{refusal}"
-    );
+    assert_contains(&refusal, "line 1:27: The curly quote “ is not part of SQL");
 }
 
 #[test]
@@ -141,7 +138,7 @@ fn what_cannot_be_read_is_named_as_the_cause() {
         (b"S\0H\0O\0W\0", "UTF-16 without a byte order mark"),
     ] {
         let result = tested(&folder, script);
-        assert!(result.contains(cause), "{result}");
+        assert_contains(&result, cause);
     }
 }
 

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 
 use super::run;
-use crate::support::{ANY_PORT, Scratch, Server};
+use crate::support::{Scratch, Server, assert_contains};
 
 /// After this long without a byte, a reply counts as missing.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -41,17 +41,8 @@ impl SqlNode {
             "group.streams.initial.rebalance.delay.ms=0",
             &config,
         ];
-        let mut node = Server::start(
-            data.path(),
-            ANY_PORT,
-            &settings.map(|setting| ["--set", setting]).concat(),
-        );
-        let url = node
-            .wait_for("sql at ")
-            .split_once("sql at ")
-            .unwrap()
-            .1
-            .to_owned();
+        let mut node = Server::with(data.path(), &settings);
+        let url = node.text_after("sql at ");
 
         SqlNode {
             url,
@@ -122,7 +113,7 @@ impl SqlNode {
 
     fn assert_answers_a_small_query(&self) {
         let reply = reply(self.query("SELECT LEN(s) FROM t;", 50_000));
-        assert!(reply.contains(r#"{"row":{"columns":[300000]}}"#), "{reply}");
+        assert_contains(&reply, r#"{"row":{"columns":[300000]}}"#);
     }
 }
 
@@ -180,11 +171,8 @@ fn a_pattern_that_needs_too_much_work_is_reported() {
     stream.set_read_timeout(Some(10 * PATIENCE)).unwrap();
     let reply = reply(stream);
 
-    assert!(reply.contains(r#"{"row":{"columns":[null]}}"#), "{reply}");
-    assert!(
-        reply.contains("needs too much work for a text of 300000 bytes"),
-        "{reply}"
-    );
+    assert_contains(&reply, r#"{"row":{"columns":[null]}}"#);
+    assert_contains(&reply, "needs too much work for a text of 300000 bytes");
 }
 
 #[test]

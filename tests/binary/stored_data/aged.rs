@@ -11,9 +11,12 @@ use milena_wire::messages::alter_replica_log_dirs_request::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
 
-use super::{output, records, sorted, unpack};
+use super::{records, sorted, unpack};
 use crate::support::cluster::{Cluster, free_ports, wait_for};
-use crate::support::{NO_CONSOLE, Scratch, contents, foreign, host, milena};
+use crate::support::{
+    Ask, NO_CONSOLE, Run, Scratch, assert_contains, contents, foreign, host, milena, stderr,
+    wait_until,
+};
 
 const TOPICS: [&str; 6] = ["compacted", "mixed", "payments", "trimmed", "v0", "v1"];
 
@@ -66,8 +69,9 @@ fn format_new_directories(cluster: &Cluster, node: usize) {
         .lines()
         .find_map(|line| line.strip_prefix("cluster.id="))
         .unwrap();
-    let formatted = cluster.format(node, &[&format!("--cluster-id={id}"), "--ignore-formatted"]);
-    assert!(formatted.status.success(), "{formatted:?}");
+    cluster
+        .format(node, &[&format!("--cluster-id={id}"), "--ignore-formatted"])
+        .succeed();
 }
 
 /// The output of a command, with single spaces between its words.
@@ -164,7 +168,7 @@ fn an_aged_cluster_opens_whole() {
         "-Xsasl.password=alice-secret",
     ]);
     assert!(
-        output(login).contains(" 0 topics"),
+        login.succeed().contains(" 0 topics"),
         "her ACL names none of the topics"
     );
 }
@@ -186,8 +190,8 @@ fn a_new_broker_replicates_the_old_formats_and_recovers_them_after_a_kill() {
             &format!("topic reassign {topic} --to 2"),
         );
     }
-    wait_for("all partitions have moved", || {
-        (run(&cluster, NEW_BROKER, "topic moves --json") == "[]").then_some(())
+    wait_until("all partitions have moved", || {
+        run(&cluster, NEW_BROKER, "topic moves --json") == "[]"
     });
 
     cluster.stop(BROKER);
@@ -236,13 +240,11 @@ fn the_old_formats_move_to_another_log_directory() {
         let client = RpcClient::connect(&runtime, "127.0.0.1", address.port(), "mover")
             .await
             .unwrap();
-        client.call(&request).await.unwrap();
+        client.answer(&request).await;
     });
 
     for topic in TOPICS {
-        wait_for(topic, || {
-            new.join(format!("{topic}-0")).exists().then_some(())
-        });
+        wait_until(topic, || new.join(format!("{topic}-0")).exists());
     }
     assert_serves_all(&cluster, BROKER);
 }
@@ -295,8 +297,8 @@ fn tiering_leaves_the_old_formats_on_the_disk_until_retention_deletes_them() {
     let first_segment = cluster.members[BROKER]
         .data
         .join("mixed-0/00000000000000000000.log");
-    wait_for("the mixed segment leaves the disk", || {
-        (!first_segment.exists()).then_some(())
+    wait_until("the mixed segment leaves the disk", || {
+        !first_segment.exists()
     });
     assert_serves_all(&cluster, BROKER);
 
@@ -306,14 +308,14 @@ fn tiering_leaves_the_old_formats_on_the_disk_until_retention_deletes_them() {
             BROKER,
             &format!("topic alter {topic} --set retention.ms=1"),
         );
-        wait_for("retention", || {
+        wait_until("retention", || {
             let offsets = run(&cluster, BROKER, &format!("topic offsets {topic}"));
-            offsets.contains(&format!("{topic} 0 20 20")).then_some(())
+            offsets.contains(&format!("{topic} 0 20 20"))
         });
     }
 
     let log = cluster.last_words(BROKER);
-    assert!(log.contains("formats v0 and v1"), "{log}");
+    assert_contains(&log, "formats v0 and v1");
 }
 
 #[test]
@@ -330,8 +332,8 @@ fn the_directory_of_a_broker_that_is_still_on_zookeeper_is_refused() {
         "--set=node.id=1",
         "--data",
     ]);
-    let ended = serve.arg(data).output().unwrap();
-    let said = String::from_utf8_lossy(&ended.stderr);
-    assert!(said.contains("migrate the cluster to KRaft"), "{said}");
+    let ended = serve.arg(data).feed("");
+    let said = stderr(&ended);
+    assert_contains(&said, "migrate the cluster to KRaft");
     assert_eq!(contents(data), before);
 }

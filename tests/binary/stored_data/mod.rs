@@ -8,19 +8,15 @@ mod tiered;
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
-use crate::support::{ANY_PORT, Scratch, Server, foreign, milena};
+use crate::support::{Run, Scratch, Server, entries, foreign};
 
 /// The folders that have the given archive.
 fn releases(archive: &str) -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/data/stored");
-    let entries = fs::read_dir(&folder).expect("the folder can be listed");
-    let mut releases: Vec<PathBuf> = entries
-        .map(|entry| entry.expect("an entry can be read").path())
-        .collect();
+    let mut releases = entries(&folder);
     releases.retain(|release| release.join(format!("{archive}.tar.zst")).exists());
-    releases.sort();
+
     assert!(
         !releases.is_empty(),
         "{} holds the data of releases",
@@ -35,16 +31,6 @@ fn unpack(archive: &Path, target: &Path) {
     tar::Archive::new(unpacked)
         .unpack(target)
         .expect("the archive can be unpacked");
-}
-
-fn output(mut command: Command) -> String {
-    let output = command.output().expect("the command runs");
-    assert!(
-        output.status.success(),
-        "{command:?}: {}",
-        String::from_utf8_lossy(&output.stderr)
-    );
-    String::from_utf8(output.stdout).expect("the output is UTF-8")
 }
 
 /// Partition, offset, key, value and headers of each record, in order.
@@ -64,7 +50,7 @@ fn records(address: &str, topic: &str) -> Vec<String> {
         "%p %o %k %s %h\n",
     ]);
 
-    sorted(&output(kcat))
+    sorted(&kcat.succeed())
 }
 
 /// The lines, ordered by partition and offset.
@@ -83,16 +69,11 @@ fn sorted(dump: &str) -> Vec<String> {
 fn check(release: &Path, archive: &str) {
     let scratch = Scratch::new(&format!("stored-{archive}"));
     unpack(&release.join(format!("{archive}.tar.zst")), scratch.path());
-    let server = Server::start(
-        &scratch.path().join("node"),
-        ANY_PORT,
-        &["--set", "node.id=1"],
-    );
+    let server = Server::with(&scratch.path().join("node"), &["node.id=1"]);
     let shown = |path: &Path| fs::read_to_string(path).expect("the dump can be read");
 
     let mut topics = 0;
-    for entry in fs::read_dir(release.join("dump")).expect("the dump can be listed") {
-        let path = entry.expect("an entry can be read").path();
+    for path in entries(release.join("dump")) {
         let topic = path
             .file_stem()
             .and_then(|name| name.to_str())
@@ -109,7 +90,7 @@ fn check(release: &Path, archive: &str) {
                 );
             }
             _ => {
-                let settings = output(milena(&["topic", "settings", topic, "-b", &server.address]));
+                let settings = server.command(&["topic", "settings", topic]).succeed();
                 assert_eq!(settings, shown(&path), "{place}");
             }
         }

@@ -4,17 +4,18 @@
 //! it.
 
 use std::fs;
-use std::io::{Read, Write};
-use std::net::TcpStream;
+use std::io::Write;
 use std::path::Path;
 
-use milena_client::{Client, ClientConfig};
+use milena_client::Client;
 use milena_wire::messages::describe_client_quotas_request::DescribeClientQuotasRequest;
 use serde_json::{Value, json};
 
-use super::{output, releases, unpack};
+use super::{releases, unpack};
 use crate::support::cluster::wait_for;
-use crate::support::{Scratch, Server, Starting, foreign, free_port, milena};
+use crate::support::{
+    Ask, Run, Scratch, Server, Starting, foreign, free_port, http, kcat, milena, rpc,
+};
 
 #[test]
 fn groups_transactions_users_schemas_connectors_and_queries_open_whole_and_go_on() {
@@ -106,7 +107,7 @@ impl Node {
     fn command(&self, arguments: &[&str]) -> Value {
         let mut command = milena(arguments);
         command.args(["--json", "-b", &self.plain]);
-        serde_json::from_str(&output(command)).unwrap()
+        serde_json::from_str(&command.succeed()).unwrap()
     }
 
     fn records(&self, topic: &str, isolation: &str) -> Vec<String> {
@@ -126,36 +127,20 @@ impl Node {
         ]);
 
         kcat.args(["-X", &format!("isolation.level={isolation}")]);
-        output(kcat).lines().map(str::to_owned).collect()
+        kcat.succeed().lines().map(str::to_owned).collect()
     }
 
     /// How many records the stored user gets. `None` if the user is refused.
     fn records_for_reader(&self, topic: &str) -> Option<usize> {
-        let mut kcat = foreign("kcat", "kcat");
-        kcat.args([
-            "-C",
-            "-b",
-            &self.sasl,
-            "-t",
-            topic,
-            "-p",
-            "0",
-            "-o",
-            "beginning",
-            "-e",
-            "-q",
-        ]);
+        let mut kcat = kcat(&self.sasl, &["-C", "-t", topic, "-p", "0"]);
+        kcat.args(["-o", "beginning", "-e", "-q"]);
         kcat.args([
             "-Xsecurity.protocol=SASL_PLAINTEXT",
             "-Xsasl.mechanism=SCRAM-SHA-256",
         ]);
         kcat.args(["-Xsasl.username=reader", "-Xsasl.password=reader-secret"]);
 
-        let output = kcat.output().unwrap();
-        output
-            .status
-            .success()
-            .then(|| String::from_utf8_lossy(&output.stdout).lines().count())
+        Some(kcat.outcome("").ok()?.lines().count())
     }
 
     fn groups(&self) -> Vec<String> {
@@ -214,9 +199,8 @@ impl Node {
         let quotas = self.with_client(async |client| {
             let connection = client.any_connection().await.unwrap();
             connection
-                .call(&DescribeClientQuotasRequest::default())
+                .answer(&DescribeClientQuotasRequest::default())
                 .await
-                .unwrap()
         });
         for entry in quotas.entries.unwrap() {
             let user = entry.entity[0].entity_name.as_deref().unwrap();
@@ -310,31 +294,14 @@ impl Node {
 
     fn with_client<T>(&self, call: impl AsyncFnOnce(Client) -> T) -> T {
         let host = crate::support::host();
-        let client = Client::new(
-            &host.runtime(),
-            vec![self.plain.parse().unwrap()],
-            ClientConfig::default(),
-        );
+        let client = rpc::client(&host, &self.plain);
         host.block_on(call(client))
     }
 }
 
 /// The body of a successful response. `None` also while the service is starting.
 fn request(address: &str, method: &str, path: &str, body: &str) -> Option<Value> {
-    let mut stream = TcpStream::connect(address).ok()?;
-    let headers = format!(
-        "Host: {address}\r\nContent-Type: application/json\r\nContent-Length: {}",
-        body.len()
-    );
-    write!(
-        stream,
-        "{method} {path} HTTP/1.0\r\n{headers}\r\n\r\n{body}"
-    )
-    .ok()?;
-
-    let mut response = String::new();
-    stream.read_to_string(&mut response).ok()?;
-    let (head, body) = response.split_once("\r\n\r\n")?;
-    let is_success = head.split(' ').nth(1) == Some("200");
-    is_success.then(|| serde_json::from_str(body).unwrap())
+    let headers = format!("Host: {address}\r\nContent-Type: application/json\r\n");
+    let (status, body) = http::send(address, &format!("{method} {path}"), &headers, body).ok()?;
+    (status == 200).then(|| serde_json::from_str(&body).unwrap())
 }

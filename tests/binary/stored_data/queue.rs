@@ -12,19 +12,19 @@
 
 use serde_json::Value;
 
-use super::{output, releases, unpack};
-use crate::support::{ANY_PORT, Scratch, Server, milena};
+use super::{releases, unpack};
+use crate::support::{Run, Scratch, Server, milena};
 
 #[test]
 fn a_share_group_goes_on_with_its_unfinished_records() {
     for release in releases("queue") {
         let scratch = Scratch::new("stored-queue");
         unpack(&release.join("queue.tar.zst"), scratch.path());
-        let server = Server::start(&scratch.path().join("node"), ANY_PORT, &[]);
+        let server = Server::with(&scratch.path().join("node"), &[]);
         let records = |command: &str| -> Vec<Value> {
             let mut arguments: Vec<&str> = command.split(' ').collect();
             arguments.extend(["--json", "-b", &server.address]);
-            let printed = output(milena(&arguments));
+            let printed = milena(&arguments).succeed();
             let parse = |line| serde_json::from_str(line).expect("it prints JSON");
             printed.lines().map(parse).collect()
         };

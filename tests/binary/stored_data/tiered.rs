@@ -13,10 +13,10 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use super::{output, releases, unpack};
+use super::{releases, unpack};
 use crate::support::cluster::wait_for;
 use crate::support::session::Session;
-use crate::support::{Scratch, Server, contents, foreign, free_port};
+use crate::support::{Run, Scratch, Server, contents, foreign, free_port};
 
 const STARTS: &str = "node/log-start-offset-checkpoint";
 const EPOCHS: &str = "node/history-0/leader-epoch-checkpoint";
@@ -81,7 +81,7 @@ fn read(session: &Session, topic: &str) -> Vec<u32> {
     let mut kcat = foreign("kcat", "kcat");
     kcat.args(["-C", "-e", "-q", "-o", "beginning", "-t", topic]);
     kcat.args(["-b", &session.server.address]);
-    numbers(&output(kcat))
+    numbers(&kcat.succeed())
 }
 
 /// Starts the node, and writes `more` records. Returns when some of them have left the disk: by

@@ -1,7 +1,5 @@
 //! Clusters of several nodes with property files: formats, starts, kills and restarts them.
 
-#![allow(dead_code, reason = "each test uses only a part")]
-
 use std::fs;
 use std::path::PathBuf;
 use std::process::{Command, Output};
@@ -16,7 +14,7 @@ use milena_wire::messages::describe_quorum_request::{
 use milena_wire::messages::describe_quorum_response::DescribeQuorumResponse;
 
 use super::namespaces::Namespaces;
-use super::{PATIENCE, Scratch, Server, Starting, free_port, milena};
+use super::{PATIENCE, Run, Scratch, Server, Starting, free_port, milena, signal, stderr};
 
 /// The interval between two checks.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
@@ -51,19 +49,7 @@ pub fn free_ports(count: usize) -> Vec<u16> {
 
 /// An id from `milena random-uuid`.
 pub fn random_id() -> String {
-    said(&milena(&["random-uuid"]).output().expect("it runs"))
-}
-
-fn said(output: &Output) -> String {
-    assert!(
-        output.status.success(),
-        "{}",
-        String::from_utf8_lossy(&output.stderr)
-    );
-    String::from_utf8(output.stdout.clone())
-        .expect("it prints UTF-8")
-        .trim()
-        .to_owned()
+    milena(&["random-uuid"]).succeed().trim().to_owned()
 }
 
 /// Waits until `look` returns a value. Fails after a long timeout.
@@ -82,12 +68,32 @@ pub fn wait_for<R>(what: &str, mut look: impl FnMut() -> Option<R>) -> R {
     }
 }
 
+/// Waits until `holds` returns true.
+pub fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
+    wait_for(what, || holds().then_some(()));
+}
+
 /// The host of the node at `index`.
 pub fn host(namespaces: Option<&Namespaces>, index: usize) -> String {
     namespaces.map_or_else(
         || "127.0.0.1".to_owned(),
         |namespaces| namespaces.address(index),
     )
+}
+
+/// Asks for the quorum of the metadata log.
+pub fn describe_quorum() -> DescribeQuorumRequest {
+    let partition = PartitionData::default();
+    let topic_name = Str::from("__cluster_metadata");
+    let topic = TopicData {
+        topic_name,
+        partitions: vec![partition],
+        ..Default::default()
+    };
+    DescribeQuorumRequest {
+        topics: vec![topic],
+        ..Default::default()
+    }
 }
 
 impl Cluster {
@@ -155,19 +161,25 @@ impl Cluster {
         format!("controller.quorum.bootstrap.servers={}", all.join(","))
     }
 
-    /// Runs `milena format` with a node's property file.
-    pub fn format(&self, index: usize, arguments: &[&str]) -> Output {
-        let config = self.members[index].config.to_str().expect("UTF-8");
-        milena(&["format", "--config", config])
-            .args(arguments)
-            .output()
-            .expect("it runs")
+    /// `milena format` with a node's property file.
+    pub fn format(&self, index: usize, arguments: &[&str]) -> Command {
+        let mut command = milena(&["format", "--config"]);
+        command.arg(&self.members[index].config).args(arguments);
+        command
+    }
+
+    /// Formats all nodes as a new cluster in which each controller is a voter, and starts them.
+    pub fn start_as_voters(&mut self) {
+        let voters = self.initial_controllers();
+        let id = random_id();
+        self.format_all(&["--cluster-id", &id, "--initial-controllers", &voters]);
+        self.start(&Vec::from_iter(0..self.members.len()));
     }
 
     /// Formats all nodes with the same options.
     pub fn format_all(&self, arguments: &[&str]) {
         for index in 0..self.members.len() {
-            said(&self.format(index, arguments));
+            self.format(index, arguments).succeed();
         }
     }
 
@@ -212,19 +224,7 @@ impl Cluster {
     /// error.
     pub fn refused(&self, index: usize, more: &[&str]) -> String {
         let config = self.members[index].config.to_str().expect("UTF-8");
-        let output = milena(&["serve", "--config", config])
-            .args(more)
-            .output()
-            .expect("it runs");
-        assert!(!output.status.success(), "the start was rejected");
-
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert_eq!(
-            said.trim_end().lines().count(),
-            1,
-            "the error is one line: {said}"
-        );
-        said
+        milena(&["serve", "--config", config]).args(more).refusal()
     }
 
     /// SIGKILL.
@@ -232,22 +232,9 @@ impl Cluster {
         self.members[index].server.take().expect("it runs").kill();
     }
 
-    /// Sends a signal to a running node; `signal` is an option of kill(1).
-    pub fn signal(&self, index: usize, signal: &str) {
-        let id = self.members[index]
-            .server
-            .as_ref()
-            .expect("it runs")
-            .pid()
-            .to_string();
-
-        assert!(
-            Command::new("kill")
-                .args([signal, &id])
-                .status()
-                .expect("`kill` runs")
-                .success()
-        );
+    /// Sends a signal to a running node; `option` is an option of kill(1).
+    pub fn signal(&self, index: usize, option: &str) {
+        signal(self.server(index).pid(), option);
     }
 
     /// Stops a node with SIGTERM and waits.
@@ -291,25 +278,27 @@ impl Cluster {
 
     /// The client address of a running node.
     pub fn address(&self, index: usize) -> String {
-        self.members[index]
-            .server
-            .as_ref()
-            .expect("it runs")
-            .address
-            .clone()
+        self.server(index).address.clone()
     }
 
     /// Runs one of our commands with a node.
     pub fn command(&self, index: usize, arguments: &[&str]) -> Output {
-        milena(arguments)
-            .args(["-b", &self.address(index)])
-            .output()
-            .expect("it runs")
+        self.server(index).command(arguments).feed("")
     }
 
     /// Runs a command that must succeed. Returns its output.
     pub fn succeed(&self, index: usize, arguments: &[&str]) -> String {
-        said(&self.command(index, arguments))
+        let output = self.server(index).command(arguments).succeed();
+        output.trim().to_owned()
+    }
+
+    /// Repeats a command until it succeeds, or its error has `done`: a failed attempt may have had
+    /// its effect.
+    pub fn insist(&self, index: usize, arguments: &[&str], done: &str) {
+        wait_until(&arguments.join(" "), || {
+            let output = self.command(index, arguments);
+            output.status.success() || stderr(&output).contains(done)
+        });
     }
 
     /// Sends a request to the controller of the node at `index`.
@@ -327,18 +316,7 @@ impl Cluster {
 
     /// The index of the quorum's leader, and its description of the quorum.
     pub fn quorum(&self) -> (usize, DescribeQuorumResponse) {
-        let partition = PartitionData::default();
-        let topic_name = Str::from("__cluster_metadata");
-        let topic = TopicData {
-            topic_name,
-            partitions: vec![partition],
-            ..Default::default()
-        };
-        let request = DescribeQuorumRequest {
-            topics: vec![topic],
-            ..Default::default()
-        };
-
+        let request = describe_quorum();
         wait_for("a leader of the quorum", || {
             let running = |member: &&Member| member.controller.is_some() && member.server.is_some();
             self.members.iter().filter(running).find_map(|member| {

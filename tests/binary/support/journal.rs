@@ -1,18 +1,15 @@
 //! Looks into the journal of a log directory.
 
-#![allow(dead_code, reason = "each test uses only a part")]
-
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use bytes::Bytes;
 use milena_log::journal::format::{Entry, GroupHead, Header, decode_group};
 use milena_log::journal::{GUARD, JOURNAL, is_marker};
 use milena_log::names::{SegmentFile, segment_file};
 
-use super::Server;
 use super::cluster::wait_for;
+use super::{Server, names_in, signal};
 
 /// The oldest entry that a start would read; `None` if there is none. The journal must not have
 /// wrapped around.
@@ -35,7 +32,7 @@ pub fn oldest_entry(data: &Path) -> Option<Entry> {
 pub fn freeze_with_entry(server: &Server, data: &Path, mut write: impl FnMut()) -> Entry {
     wait_for("the journal has an entry", || {
         write();
-        signal(server, "-STOP");
+        signal(server.pid(), "-STOP");
 
         let entry = oldest_entry(data);
         if entry.is_none() {
@@ -47,7 +44,7 @@ pub fn freeze_with_entry(server: &Server, data: &Path, mut write: impl FnMut()) 
 
 /// Lets a frozen `server` go on.
 pub fn thaw(server: &Server) {
-    signal(server, "-CONT");
+    signal(server.pid(), "-CONT");
 }
 
 /// The path of the segment that `entry` belongs to.
@@ -65,9 +62,7 @@ pub fn is_in_segment(data: &Path, entry: &Entry) -> bool {
 
 /// Whether the log of `entry` has a marker.
 pub fn has_marker(data: &Path, entry: &Entry) -> bool {
-    let files = fs::read_dir(data.join(&entry.dir)).expect("the log exists");
-    let mut names = files.map(|file| file.expect("it is listed").file_name());
-    names.any(|name| is_marker(&name.to_string_lossy()))
+    names_in(data.join(&entry.dir)).any(|name| is_marker(&name))
 }
 
 /// Removes the files that keep Apache Kafka from opening `data`.
@@ -78,10 +73,4 @@ pub fn remove_guards(data: &Path) {
             fs::remove_file(guard).expect("a file can be removed");
         }
     }
-}
-
-fn signal(server: &Server, signal: &str) {
-    let pid = server.pid().to_string();
-    let status = Command::new("kill").args([signal, &pid]).status();
-    assert!(status.expect("kill(1) runs").success());
 }

@@ -1,8 +1,6 @@
 //! Writes settings into the metadata log of a stopped node that today's controllers would reject,
 //! as earlier releases have stored them.
 
-#![allow(dead_code, reason = "each test uses only a part")]
-
 use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -13,6 +11,8 @@ use milena_types::{LeaderEpoch, Offset, Timestamp};
 use milena_wire::Str;
 use milena_wire::messages::config_record::ConfigRecord;
 use milena_wire::metadata_record::MetadataRecord;
+
+use super::entries;
 
 /// Kafka's number for topics as config resources.
 const TOPIC: i8 = 2;
@@ -44,10 +44,7 @@ pub fn store(data: &Path, topic: &str, settings: &[(&str, &str)]) {
 }
 
 fn newest_segment(directory: &Path) -> PathBuf {
-    let files = fs::read_dir(directory)
-        .expect("there is a metadata log")
-        .flatten()
-        .map(|file| file.path());
+    let files = entries(directory).into_iter();
     let segments =
         files.filter(|path| path.extension().is_some_and(|extension| extension == "log"));
     segments.max().expect("a log has a segment")

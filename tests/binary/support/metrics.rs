@@ -1,11 +1,6 @@
 //! Reads the metrics of a node.
 
-#![allow(dead_code, reason = "each test uses only a part")]
-
-use std::io::{Read, Write};
-use std::net::TcpStream;
-
-use super::PATIENCE;
+use super::http;
 
 /// One answer of `/metrics`.
 pub struct Scrape {
@@ -15,17 +10,10 @@ pub struct Scrape {
 impl Scrape {
     /// Asks the `metrics://` listener on this port of the loopback address.
     pub fn of(port: u16) -> Scrape {
-        let mut stream = TcpStream::connect(("127.0.0.1", port)).expect("the node listens");
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
-        stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
-
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).expect("it answers");
-        let (head, body) = answer.split_once("\r\n\r\n").expect("it speaks HTTP");
-        assert_eq!(head.split(' ').nth(1), Some("200"), "{answer}");
-        Scrape {
-            text: body.to_owned(),
-        }
+        let (status, text) =
+            http::send(&format!("127.0.0.1:{port}"), "GET /metrics", "", "").unwrap();
+        assert_eq!(status, 200, "{text}");
+        Scrape { text }
     }
 
     /// The value of the series of `name` that has exactly `labels`.

@@ -1,14 +1,13 @@
 //! Clusters with nodes of Apache Kafka and ours, each with a property file. A test decides for each
 //! node which of the two it starts.
 
-#![allow(dead_code, reason = "each test uses only a part")]
-
 use std::collections::BTreeMap;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
 use super::cluster::{Cluster, free_ports, host};
 use super::kafka::{script, tool};
 use super::namespaces::Namespaces;
+use super::signal;
 
 /// The nodes. Those of Kafka are killed when this is dropped.
 pub struct Mixed {
@@ -133,15 +132,8 @@ impl Mixed {
     }
 
     /// Sends a signal to a node of Kafka.
-    pub fn signal(&self, index: usize, signal: &str) {
-        let id = self.kafkas[&index].id().to_string();
-        assert!(
-            Command::new("kill")
-                .args([signal, &id])
-                .status()
-                .expect("`kill` runs")
-                .success()
-        );
+    pub fn signal(&self, index: usize, option: &str) {
+        signal(self.kafkas[&index].id(), option);
     }
 
     /// The client address of a broker.

@@ -1,15 +1,18 @@
 //! Runs the real binary as a process for tests: starts it, reads its output, kills it and restarts
 //! it. It never waits for a fixed time, only for output or for the end of the process.
 
-#![allow(dead_code, reason = "each test uses only a part")]
+#![allow(dead_code, unused_imports, reason = "each test uses only a part")]
 
 pub mod cluster;
+mod command;
+pub mod http;
 pub mod journal;
 pub mod kafka;
 pub mod metadata_log;
 pub mod metrics;
 pub mod mixed;
 pub mod namespaces;
+pub mod rpc;
 pub mod session;
 
 use std::collections::BTreeMap;
@@ -25,6 +28,10 @@ use std::time::Duration;
 
 use milena_host::{Host, HostOptions};
 
+pub use cluster::wait_until;
+pub use command::*;
+pub use rpc::Ask;
+
 /// The timeout for any output of a process.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -33,8 +40,7 @@ pub fn contents(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut found = BTreeMap::new();
     let mut folders = vec![folder.to_owned()];
     while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(&folder).expect("the folder can be listed") {
-            let path = entry.expect("an entry can be read").path();
+        for path in entries(&folder) {
             if path.is_dir() {
                 found.insert(path.clone(), Vec::new());
                 folders.push(path);
@@ -46,6 +52,29 @@ pub fn contents(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     }
 
     found
+}
+
+/// The paths in `folder`, sorted.
+pub fn entries(folder: impl AsRef<Path>) -> Vec<PathBuf> {
+    let listed = fs::read_dir(folder).expect("the folder can be listed");
+    let mut paths = Vec::from_iter(listed.map(|entry| entry.expect("it is listed").path()));
+    paths.sort();
+    paths
+}
+
+/// The names of the [`entries`].
+pub fn names_in(folder: impl AsRef<Path>) -> impl Iterator<Item = String> {
+    let name = |path: PathBuf| path.file_name().unwrap().to_string_lossy().into_owned();
+    entries(folder).into_iter().map(name)
+}
+
+/// The batches in the folder of a partition, which a running node may create or remove meanwhile.
+pub fn log_bytes(folder: &Path) -> Vec<u8> {
+    let listed = fs::read_dir(folder).into_iter().flatten().flatten();
+    let mut files = Vec::from_iter(listed.map(|entry| entry.path()));
+    files.retain(|path| path.extension().is_some_and(|extension| extension == "log"));
+    files.sort();
+    files.iter().flat_map(fs::read).flatten().collect()
 }
 
 /// A temporary directory, removed when this is dropped.
@@ -164,8 +193,7 @@ impl Starting {
     /// Waits until the process prints its address.
     pub fn serves(self) -> Server {
         let Starting(mut server) = self;
-        let line = server.wait_for("listening on ");
-        let (_, address) = line.split_once("listening on ").expect("it was waited for");
+        let address = server.text_after("listening on ");
         server.address = address
             .split([' ', ','])
             .next()
@@ -194,6 +222,26 @@ impl Server {
         let data = data.to_str().expect("the scratch path is UTF-8");
         let mut command = milena(&["serve", NO_CONSOLE, "--data", data, "--listen", &address]);
         Starting::of(command.args(more)).serves()
+    }
+
+    /// Starts the server on any port. Each of the `settings` is `KEY=VALUE`.
+    pub fn with(data: &Path, settings: &[&str]) -> Server {
+        let flags = Vec::from_iter(settings.iter().flat_map(|setting| ["--set", setting]));
+        Server::start(data, ANY_PORT, &flags)
+    }
+
+    /// One of our commands for this server.
+    pub fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = milena(arguments);
+        command.args(["-b", &self.address]);
+        command
+    }
+
+    /// Waits for an output line that contains `text`, and returns the rest of that line.
+    pub fn text_after(&mut self, text: &str) -> String {
+        let line = self.wait_for(text);
+        let (_, rest) = line.split_once(text).expect("it was waited for");
+        rest.to_owned()
     }
 
     /// Starts the server with a property file, without waiting until it is ready.
@@ -239,11 +287,7 @@ impl Server {
 
     /// Sends SIGTERM.
     pub fn terminate(&self) {
-        let status = Command::new("kill")
-            .arg(self.child.id().to_string())
-            .status()
-            .expect("kill(1) runs");
-        assert!(status.success(), "SIGTERM was sent");
+        signal(self.pid(), "-TERM");
     }
 
     /// Whether the process has ended.
@@ -315,12 +359,18 @@ pub fn book() -> String {
     fs::read_to_string(path).expect("the book is shipped in tests/data")
 }
 
+/// kcat for the brokers at `address`.
+pub fn kcat(address: &str, arguments: &[&str]) -> Command {
+    let mut command = foreign("kcat", "kcat");
+    command.args(["-b", address]).args(arguments);
+    command
+}
+
 /// A foreign program. If it is missing, the test fails with the package to install.
 pub fn foreign(program: &str, package: &str) -> Command {
     let found = Command::new("sh")
         .args(["-c", &format!("command -v {program}")])
-        .output()
-        .expect("sh runs");
+        .feed("");
     assert!(
         found.status.success(),
         "missing program: {program} (Debian: apt-get install {package})"

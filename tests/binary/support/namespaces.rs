@@ -2,8 +2,6 @@
 //! or both directions. The test itself can reach all of them. They are created with ip(8) and tc(8)
 //! if that is allowed, and removed when dropped.
 
-#![allow(dead_code, reason = "each test uses only a part")]
-
 use std::process::{Command, Stdio};
 
 /// A queueing discipline that drops every packet, because packets are larger than its bucket.

@@ -31,6 +31,7 @@ use milena_wire::messages::sasl_handshake_request::SaslHandshakeRequest;
 use milena_wire::{ApiKey, Str};
 
 use super::TOPIC;
+use crate::support::Ask;
 
 /// The APIs that are tested here. They must be advertised, because clients fail or disable features
 /// otherwise.
@@ -61,16 +62,14 @@ pub(super) async fn ask(client: &RpcClient, key: ApiKey, version: i16) {
         ApiKey::DescribeProducers => describe_producers(client, version).await,
         ApiKey::DescribeClientQuotas => {
             let reply = client
-                .call_at(version, &DescribeClientQuotasRequest::default())
+                .answer_at(version, &DescribeClientQuotasRequest::default())
                 .await;
-            let reply = reply.expect("it is answered");
             assert_eq!((reply.error_code, reply.entries), (0, Some(Vec::new())));
         }
         ApiKey::DescribeUserScramCredentials => {
             let reply = client
-                .call_at(version, &DescribeUserScramCredentialsRequest::default())
+                .answer_at(version, &DescribeUserScramCredentialsRequest::default())
                 .await;
-            let reply = reply.expect("it is answered");
             assert_eq!((reply.error_code, reply.results), (0, Vec::new()));
         }
         ApiKey::AlterClientQuotas => {
@@ -98,12 +97,7 @@ pub(super) async fn ask(client: &RpcClient, key: ApiKey, version: i16) {
             };
 
             assert_eq!(
-                client
-                    .call_at(version, &request)
-                    .await
-                    .expect("it is answered")
-                    .entries[0]
-                    .error_code,
+                client.answer_at(version, &request).await.entries[0].error_code,
                 0
             );
         }
@@ -117,10 +111,7 @@ pub(super) async fn ask(client: &RpcClient, key: ApiKey, version: i16) {
                 deletions,
                 ..Default::default()
             };
-            let reply = client
-                .call_at(version, &request)
-                .await
-                .expect("it is answered");
+            let reply = client.answer_at(version, &request).await;
             assert_eq!(
                 reply.results[0].error_code,
                 ErrorCode::ResourceNotFound.code()
@@ -148,14 +139,11 @@ fn expected_refusal(key: ApiKey) -> i16 {
 }
 
 async fn refusal(client: &RpcClient, key: ApiKey, version: i16) -> i16 {
-    const ANSWERED: &str = "it is answered";
-
     match key {
         ApiKey::DescribeAcls => {
             client
-                .call_at(version, &DescribeAclsRequest::default())
+                .answer_at(version, &DescribeAclsRequest::default())
                 .await
-                .expect(ANSWERED)
                 .error_code
         }
         ApiKey::CreateAcls => {
@@ -163,68 +151,49 @@ async fn refusal(client: &RpcClient, key: ApiKey, version: i16) -> i16 {
                 creations: vec![AclCreation::default()],
                 ..Default::default()
             };
-            client
-                .call_at(version, &request)
-                .await
-                .expect(ANSWERED)
-                .results[0]
-                .error_code
+            client.answer_at(version, &request).await.results[0].error_code
         }
         ApiKey::DeleteAcls => {
             let request = DeleteAclsRequest {
                 filters: vec![DeleteAclsFilter::default()],
                 ..Default::default()
             };
-            client
-                .call_at(version, &request)
-                .await
-                .expect(ANSWERED)
-                .filter_results[0]
-                .error_code
+            client.answer_at(version, &request).await.filter_results[0].error_code
         }
         ApiKey::SaslHandshake => {
             let request = SaslHandshakeRequest {
                 mechanism: Str::from("PLAIN"),
             };
-            client
-                .call_at(version, &request)
-                .await
-                .expect(ANSWERED)
-                .error_code
+            client.answer_at(version, &request).await.error_code
         }
         ApiKey::SaslAuthenticate => {
             client
-                .call_at(version, &SaslAuthenticateRequest::default())
+                .answer_at(version, &SaslAuthenticateRequest::default())
                 .await
-                .expect(ANSWERED)
                 .error_code
         }
         ApiKey::CreateDelegationToken => {
             client
-                .call_at(version, &CreateDelegationTokenRequest::default())
+                .answer_at(version, &CreateDelegationTokenRequest::default())
                 .await
-                .expect(ANSWERED)
                 .error_code
         }
         ApiKey::RenewDelegationToken => {
             client
-                .call_at(version, &RenewDelegationTokenRequest::default())
+                .answer_at(version, &RenewDelegationTokenRequest::default())
                 .await
-                .expect(ANSWERED)
                 .error_code
         }
         ApiKey::ExpireDelegationToken => {
             client
-                .call_at(version, &ExpireDelegationTokenRequest::default())
+                .answer_at(version, &ExpireDelegationTokenRequest::default())
                 .await
-                .expect(ANSWERED)
                 .error_code
         }
         ApiKey::DescribeDelegationToken => {
             client
-                .call_at(version, &DescribeDelegationTokenRequest::default())
+                .answer_at(version, &DescribeDelegationTokenRequest::default())
                 .await
-                .expect(ANSWERED)
                 .error_code
         }
         other => panic!("{} is advertised, but has no test", other.name()),
@@ -252,10 +221,7 @@ async fn alter_configs(client: &RpcClient, version: i16) {
         resources: vec![resource],
         ..Default::default()
     };
-    let reply = client
-        .call_at(version, &request)
-        .await
-        .expect("it is answered");
+    let reply = client.answer_at(version, &request).await;
     assert_eq!(reply.responses[0].error_code, 0, "{reply:?}");
 
     let resource = DescribeConfigsResource {
@@ -268,7 +234,7 @@ async fn alter_configs(client: &RpcClient, version: i16) {
         resources: vec![resource],
         ..Default::default()
     };
-    let reply = client.call_at(4, &request).await.expect("it is answered");
+    let reply = client.answer_at(4, &request).await;
     const DYNAMIC_TOPIC: i8 = 1;
 
     let set = reply.results[0]
@@ -287,10 +253,7 @@ async fn list_config_resources(client: &RpcClient, version: i16) {
             resource_types,
             ..Default::default()
         };
-        client
-            .call_at(version, &request)
-            .await
-            .expect("it is answered")
+        client.answer_at(version, &request).await
     };
     let all = ask(Vec::new()).await;
     let names: Vec<_> = all
@@ -328,10 +291,7 @@ async fn describe_producers(client: &RpcClient, version: i16) {
         topics: vec![topic(TOPIC), topic("missing")],
         ..Default::default()
     };
-    let reply = client
-        .call_at(version, &request)
-        .await
-        .expect("it is answered");
+    let reply = client.answer_at(version, &request).await;
     let answers: Vec<_> = reply
         .topics
         .iter()

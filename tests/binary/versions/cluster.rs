@@ -16,7 +16,6 @@ use milena_wire::messages::create_partitions_request::{
 };
 use milena_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use milena_wire::messages::describe_log_dirs_request::DescribeLogDirsRequest;
-use milena_wire::messages::describe_quorum_request::{self, DescribeQuorumRequest};
 use milena_wire::messages::describe_topic_partitions_request::{
     Cursor, DescribeTopicPartitionsRequest, TopicRequest,
 };
@@ -32,6 +31,7 @@ use milena_wire::messages::update_features_request::{FeatureUpdateKey, UpdateFea
 use milena_wire::{ApiKey, Str};
 
 use super::{TIMEOUT_MS, TOPIC, admin, create, groups, produce, transactions, with_connection};
+use crate::support::{Ask, cluster};
 
 /// These APIs are tested at every version in other files.
 const ELSEWHERE: [ApiKey; 11] = [
@@ -53,10 +53,7 @@ fn every_version_of_all_other_advertised_apis() {
     with_connection("versions-cluster", async |client| {
         let id = create(&client, TOPIC, 7).await;
         assert_eq!(produce(&client, id, 9, -1).await, 0);
-        let advertised = client
-            .call_at(0, &ApiVersionsRequest::default())
-            .await
-            .expect("it is answered");
+        let advertised = client.answer_at(0, &ApiVersionsRequest::default()).await;
 
         let advertised: Vec<ApiKey> = ApiKey::ALL
             .iter()
@@ -143,10 +140,7 @@ async fn offset_for_leader_epoch(client: &RpcClient, version: i16) {
         topics: vec![topic],
         ..Default::default()
     };
-    let reply = client
-        .call_at(version, &request)
-        .await
-        .expect("it is answered");
+    let reply = client.answer_at(version, &request).await;
     let answer = &reply.topics[0].partitions[0];
     assert_eq!(
         (answer.error_code, answer.leader_epoch, answer.end_offset),
@@ -168,12 +162,7 @@ async fn create_partitions(client: &RpcClient, version: i16) {
             validate_only,
             ..Default::default()
         };
-        client
-            .call_at(version, &request)
-            .await
-            .expect("it is answered")
-            .results[0]
-            .error_code
+        client.answer_at(version, &request).await.results[0].error_code
     };
 
     let count = i32::from(version) + 2;
@@ -202,10 +191,7 @@ async fn elect_leaders(client: &RpcClient, version: i16) {
         timeout_ms: TIMEOUT_MS,
         ..Default::default()
     };
-    let reply = client
-        .call_at(version, &request)
-        .await
-        .expect("it is answered");
+    let reply = client.answer_at(version, &request).await;
     let answer = &reply.replica_election_results[0].partition_result[0];
     assert_eq!(
         (reply.error_code, answer.error_code),
@@ -218,10 +204,7 @@ async fn unregister_broker(client: &RpcClient, version: i16) {
         broker_id: 7,
         ..Default::default()
     };
-    let reply = client
-        .call_at(version, &request)
-        .await
-        .expect("it is answered");
+    let reply = client.answer_at(version, &request).await;
     assert_eq!(reply.error_code, ErrorCode::BrokerIdNotRegistered.code());
 }
 
@@ -231,11 +214,7 @@ async fn unregister_controller(client: &RpcClient, version: i16) {
             controller_id,
             ..Default::default()
         };
-        client
-            .call_at(version, &request)
-            .await
-            .expect("it is answered")
-            .error_code
+        client.answer_at(version, &request).await.error_code
     };
     assert_eq!(ask(7).await, ErrorCode::ControllerIdNotRegistered.code());
     assert_eq!(
@@ -264,10 +243,7 @@ async fn update_features(client: &RpcClient, version: i16) {
             timeout_ms: TIMEOUT_MS,
             ..Default::default()
         };
-        let reply = client
-            .call_at(version, &request)
-            .await
-            .expect("it is answered");
+        let reply = client.answer_at(version, &request).await;
         assert_eq!(
             reply.results.len(),
             usize::from(version < 2),
@@ -302,10 +278,7 @@ async fn alter_reassignments(client: &RpcClient, version: i16) {
             topics: vec![topic],
             ..Default::default()
         };
-        let reply = client
-            .call_at(version, &request)
-            .await
-            .expect("it is answered");
+        let reply = client.answer_at(version, &request).await;
         assert_eq!(reply.error_code, 0);
         reply.responses[0].partitions[0].error_code
     };
@@ -323,18 +296,14 @@ async fn list_reassignments(client: &RpcClient, version: i16) {
         topics: None,
         ..Default::default()
     };
-    let reply = client
-        .call_at(version, &request)
-        .await
-        .expect("it is answered");
+    let reply = client.answer_at(version, &request).await;
     assert_eq!((reply.error_code, reply.topics.len()), (0, 0));
 }
 
 async fn describe_cluster(client: &RpcClient, version: i16) {
     let reply = client
-        .call_at(version, &DescribeClusterRequest::default())
-        .await
-        .expect("it is answered");
+        .answer_at(version, &DescribeClusterRequest::default())
+        .await;
     let brokers: Vec<i32> = reply
         .brokers
         .iter()
@@ -347,23 +316,8 @@ async fn describe_cluster(client: &RpcClient, version: i16) {
     assert_eq!(reply.cluster_id.len(), 22, "the id has Kafka's format");
 }
 
-fn of_metadata() -> DescribeQuorumRequest {
-    let topic = describe_quorum_request::TopicData {
-        topic_name: Str::from("__cluster_metadata"),
-        partitions: vec![describe_quorum_request::PartitionData::default()],
-        ..Default::default()
-    };
-    DescribeQuorumRequest {
-        topics: vec![topic],
-        ..Default::default()
-    }
-}
-
 async fn describe_quorum(client: &RpcClient, version: i16) {
-    let reply = client
-        .call_at(version, &of_metadata())
-        .await
-        .expect("it is answered");
+    let reply = client.answer_at(version, &cluster::describe_quorum()).await;
     let quorum = &reply.topics[0].partitions[0];
     let voters: Vec<i32> = quorum
         .current_voters
@@ -401,10 +355,7 @@ async fn describe_topic_partitions(client: &RpcClient, version: i16) {
             cursor,
             ..Default::default()
         };
-        client
-            .call_at(version, &request)
-            .await
-            .expect("it is answered")
+        client.answer_at(version, &request).await
     };
 
     let mut met = Vec::new();
@@ -467,10 +418,7 @@ async fn describe_log_dirs(client: &RpcClient, version: i16) {
         topics: None,
         ..Default::default()
     };
-    let reply = client
-        .call_at(version, &request)
-        .await
-        .expect("it is answered");
+    let reply = client.answer_at(version, &request).await;
     let directory = &reply.results[0];
     let topic = directory
         .topics
@@ -495,9 +443,7 @@ async fn alter_replica_log_dirs(client: &RpcClient, version: i16) {
         topics: None,
         ..Default::default()
     };
-    let here = client.call(&known).await.expect("it is answered").results[0]
-        .log_dir
-        .clone();
+    let here = client.answer(&known).await.results[0].log_dir.clone();
 
     let ask = async |path: &str, topic: &str, partition| {
         let topic = AlterReplicaLogDirTopic {
@@ -514,10 +460,7 @@ async fn alter_replica_log_dirs(client: &RpcClient, version: i16) {
             dirs: vec![dir],
             ..Default::default()
         };
-        let reply = client
-            .call_at(version, &request)
-            .await
-            .expect("it is answered");
+        let reply = client.answer_at(version, &request).await;
         reply.results[0].partitions[0].error_code
     };
 
@@ -557,10 +500,7 @@ async fn add_raft_voter(client: &RpcClient, version: i16) {
         ..Default::default()
     };
 
-    let reply = client
-        .call_at(version, &request)
-        .await
-        .expect("it is answered");
+    let reply = client.answer_at(version, &request).await;
     assert_eq!(
         reply.error_code,
         ErrorCode::DuplicateVoter.code(),
@@ -569,7 +509,7 @@ async fn add_raft_voter(client: &RpcClient, version: i16) {
 }
 
 async fn remove_raft_voter(client: &RpcClient, version: i16) {
-    let told = client.call(&of_metadata()).await.expect("it is answered");
+    let told = client.answer(&cluster::describe_quorum()).await;
     let only = &told.topics[0].partitions[0].current_voters[0];
     let request = RemoveRaftVoterRequest {
         cluster_id: None,
@@ -577,10 +517,7 @@ async fn remove_raft_voter(client: &RpcClient, version: i16) {
         voter_directory_id: only.replica_directory_id,
         ..Default::default()
     };
-    let reply = client
-        .call_at(version, &request)
-        .await
-        .expect("it is answered");
+    let reply = client.answer_at(version, &request).await;
     assert_eq!(
         reply.error_code,
         ErrorCode::VoterNotFound.code(),

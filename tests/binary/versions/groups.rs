@@ -32,6 +32,7 @@ use milena_wire::messages::sync_group_request::{SyncGroupRequest, SyncGroupReque
 use milena_wire::{ApiKey, Str};
 
 use super::{TIMEOUT_MS, TOPIC, connect, create, with_settings};
+use crate::support::Ask;
 
 /// The APIs that are tested here.
 pub(super) const ASKED: [ApiKey; 13] = [
@@ -117,7 +118,7 @@ fn a_topic_that_is_created_again_has_no_committed_offsets() {
             timeout_ms: TIMEOUT_MS,
             ..Default::default()
         };
-        let reply = client.call_at(5, &request).await.expect(ANSWERED);
+        let reply = client.answer_at(5, &request).await;
         assert_eq!(reply.responses[0].error_code, 0);
         assert_eq!(member.fetched(9, None).await, []);
         member.topic_id = create(&client, TOPIC, 7).await;
@@ -158,12 +159,7 @@ impl Member<'_> {
         };
 
         assert_eq!(
-            self.client
-                .call_at(1, &alter)
-                .await
-                .expect(ANSWERED)
-                .responses[0]
-                .error_code,
+            self.client.answer_at(1, &alter).await.responses[0].error_code,
             0
         );
 
@@ -177,11 +173,7 @@ impl Member<'_> {
             ..Default::default()
         };
 
-        let joined = self
-            .client
-            .call_at(version, &request)
-            .await
-            .expect(ANSWERED);
+        let joined = self.client.answer_at(version, &request).await;
 
         assert_eq!(
             (
@@ -210,9 +202,8 @@ impl Member<'_> {
 
         let group = self
             .client
-            .call_at(version, &describe)
+            .answer_at(version, &describe)
             .await
-            .expect(ANSWERED)
             .groups
             .remove(0);
 
@@ -229,11 +220,7 @@ impl Member<'_> {
         request.member_epoch = -1;
 
         assert_eq!(
-            self.client
-                .call_at(version, &request)
-                .await
-                .expect(ANSWERED)
-                .member_epoch,
+            self.client.answer_at(version, &request).await.member_epoch,
             -1
         );
 
@@ -307,11 +294,7 @@ impl Member<'_> {
             ..Default::default()
         };
 
-        let reply = self
-            .client
-            .call_at(version, &request)
-            .await
-            .expect(ANSWERED);
+        let reply = self.client.answer_at(version, &request).await;
 
         let found: Vec<_> = if is_batched {
             reply
@@ -337,7 +320,7 @@ impl Member<'_> {
 
         let list = ListGroupsRequest::default();
         let loading = ErrorCode::CoordinatorLoadInProgress.code();
-        while self.client.call(&list).await.expect(ANSWERED).error_code == loading {}
+        while self.client.answer(&list).await.error_code == loading {}
     }
 
     async fn join(&self) -> JoinGroupResponse {
@@ -357,11 +340,7 @@ impl Member<'_> {
             ..Default::default()
         };
 
-        let reply = self
-            .client
-            .call_at(version, &request)
-            .await
-            .expect(ANSWERED);
+        let reply = self.client.answer_at(version, &request).await;
         if version < 4 {
             assert_eq!(reply.error_code, 0, "JoinGroup version {version}");
             return reply;
@@ -377,11 +356,7 @@ impl Member<'_> {
             member_id: reply.member_id,
             ..request
         };
-        let reply = self
-            .client
-            .call_at(version, &request)
-            .await
-            .expect(ANSWERED);
+        let reply = self.client.answer_at(version, &request).await;
         assert_eq!(
             (reply.error_code, &reply.member_id),
             (0, &request.member_id),
@@ -408,11 +383,7 @@ impl Member<'_> {
             ..Default::default()
         };
 
-        let reply = self
-            .client
-            .call_at(version, &request)
-            .await
-            .expect(ANSWERED);
+        let reply = self.client.answer_at(version, &request).await;
         assert_eq!(
             (reply.error_code, &*reply.assignment),
             (0, &b"mine"[..]),
@@ -424,11 +395,7 @@ impl Member<'_> {
                 protocol_name: None,
                 ..request
             };
-            let reply = self
-                .client
-                .call_at(version, &request)
-                .await
-                .expect(ANSWERED);
+            let reply = self.client.answer_at(version, &request).await;
             assert_eq!(
                 reply.error_code,
                 ErrorCode::InconsistentGroupProtocol.code()
@@ -446,9 +413,8 @@ impl Member<'_> {
             ..Default::default()
         };
         self.client
-            .call_at(self.version(ApiKey::Heartbeat), &request)
+            .answer_at(self.version(ApiKey::Heartbeat), &request)
             .await
-            .expect(ANSWERED)
             .error_code
     }
 
@@ -488,11 +454,7 @@ impl Member<'_> {
             ..Default::default()
         };
 
-        let reply = self
-            .client
-            .call_at(version, &request)
-            .await
-            .expect(ANSWERED);
+        let reply = self.client.answer_at(version, &request).await;
         assert_eq!(
             reply.topics.len(),
             1,
@@ -563,11 +525,7 @@ impl Member<'_> {
             }
         };
 
-        let reply: OffsetFetchResponse = self
-            .client
-            .call_at(version, &request)
-            .await
-            .expect(ANSWERED);
+        let reply: OffsetFetchResponse = self.client.answer_at(version, &request).await;
         assert_eq!(reply.error_code, 0);
         let text = |metadata: &Option<Str>| metadata.as_deref().unwrap_or_default().to_owned();
 
@@ -609,9 +567,8 @@ impl Member<'_> {
         let version = self.version(ApiKey::ListGroups);
         let listed = self
             .client
-            .call_at(version, &ListGroupsRequest::default())
-            .await
-            .expect(ANSWERED);
+            .answer_at(version, &ListGroupsRequest::default())
+            .await;
         let own = listed
             .groups
             .iter()
@@ -634,11 +591,7 @@ impl Member<'_> {
             include_authorized_operations: version >= 3,
             ..Default::default()
         };
-        let reply = self
-            .client
-            .call_at(version, &request)
-            .await
-            .expect(ANSWERED);
+        let reply = self.client.answer_at(version, &request).await;
         let [own, missing] = &reply.groups[..] else {
             panic!("each group is described once: {reply:?}")
         };
@@ -683,7 +636,7 @@ impl Member<'_> {
             group_id: self.group.clone(),
             topics: vec![topic],
         };
-        let reply = self.client.call_at(0, &request).await.expect(ANSWERED);
+        let reply = self.client.answer_at(0, &request).await;
         assert_eq!((reply.error_code, reply.topics.len()), (0, 1));
 
         let codes: Vec<i16> = reply.topics[0]
@@ -716,11 +669,7 @@ impl Member<'_> {
             ..Default::default()
         };
 
-        let reply = self
-            .client
-            .call_at(version, &request)
-            .await
-            .expect(ANSWERED);
+        let reply = self.client.answer_at(version, &request).await;
         assert_eq!(reply.error_code, 0, "LeaveGroup version {version}");
         assert!(
             reply.members.len() == usize::from(version >= 3)
@@ -735,9 +684,8 @@ impl Member<'_> {
         };
         let reply = self
             .client
-            .call_at(self.version(ApiKey::DeleteGroups), &request)
-            .await
-            .expect(ANSWERED);
+            .answer_at(self.version(ApiKey::DeleteGroups), &request)
+            .await;
         reply.results[0].error_code
     }
 }
@@ -756,7 +704,7 @@ fn a_broker_that_coordinates_no_group_names_the_mistakes_of_requests() {
                 session_timeout_ms,
                 ..Default::default()
             };
-            let refused = client.call(&join).await.expect(ANSWERED);
+            let refused = client.answer(&join).await;
             assert_eq!(refused.error_code, expected.code());
         }
 
@@ -773,7 +721,7 @@ fn a_broker_that_coordinates_no_group_names_the_mistakes_of_requests() {
             heard.expect(ANSWERED).error_code,
             left.expect(ANSWERED).error_code,
             deleted.expect(ANSWERED).error_code,
-            client.call(&describe).await.expect(ANSWERED).groups[0].error_code,
+            client.answer(&describe).await.groups[0].error_code,
         ];
         assert_eq!(codes, [ErrorCode::InvalidGroupId.code(); 5]);
     });

@@ -41,13 +41,10 @@ use milena_wire::messages::list_offsets_request::{
 };
 use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 use milena_wire::messages::metadata_response::MetadataResponse;
-use milena_wire::messages::produce_request::{
-    PartitionProduceData, ProduceRequest, TopicProduceData,
-};
 use milena_wire::messages::produce_response::PartitionProduceResponse;
 use milena_wire::{ApiKey, Records, Str};
 
-use crate::support::{ANY_PORT, PATIENCE, Scratch, Server};
+use crate::support::{ANY_PORT, Ask, PATIENCE, Scratch, Server, rpc};
 
 const TOPIC: &str = "letters";
 /// The timeout of a request.
@@ -100,14 +97,23 @@ fn with_connection<F: Future<Output = ()>>(name: &str, test: impl FnOnce(RpcClie
 }
 
 async fn create(client: &RpcClient, name: &str, version: i16) -> TopicId {
+    // the records in these tests are from 2023, and retention first runs after half a minute
+    create_with(client, name, version, ("retention.ms", "-1")).await
+}
+
+async fn create_with(
+    client: &RpcClient,
+    name: &str,
+    version: i16,
+    (key, value): (&str, &str),
+) -> TopicId {
     let topic = CreatableTopic {
         name: Str::copy_from(name),
         num_partitions: 1,
         replication_factor: 1,
-        // the records in these tests are from 2023, and retention first runs after half a minute
         configs: vec![CreatableTopicConfig {
-            name: Str::from("retention.ms"),
-            value: Some(Str::from("-1")),
+            name: Str::copy_from(key),
+            value: Some(Str::copy_from(value)),
             ..Default::default()
         }],
         ..Default::default()
@@ -118,10 +124,7 @@ async fn create(client: &RpcClient, name: &str, version: i16) -> TopicId {
         timeout_ms: TIMEOUT_MS,
         ..Default::default()
     };
-    let reply = client
-        .call_at(version, &request)
-        .await
-        .expect("it is answered");
+    let reply = client.answer_at(version, &request).await;
     assert_eq!(
         reply.topics[0].error_code, 0,
         "CreateTopics version {version}: {reply:?}"
@@ -162,27 +165,10 @@ async fn send_to(
     (version, acks): (i16, i16),
     records: Records,
 ) -> PartitionProduceResponse {
-    let partition = PartitionProduceData {
-        index: 0,
-        records: Some(records),
-        ..Default::default()
-    };
-    let topic = TopicProduceData {
-        name: Str::copy_from(name),
-        topic_id,
-        partition_data: vec![partition],
-        ..Default::default()
-    };
-    let request = ProduceRequest {
-        acks,
-        timeout_ms: TIMEOUT_MS,
-        topic_data: vec![topic],
-        ..Default::default()
-    };
-    let mut reply = client
-        .call_at(version, &request)
-        .await
-        .expect("it is answered");
+    let mut request = rpc::produce(name, records);
+    request.acks = acks;
+    request.topic_data[0].topic_id = topic_id;
+    let mut reply = client.answer_at(version, &request).await;
     reply.responses.remove(0).partition_responses.remove(0)
 }
 
@@ -225,10 +211,7 @@ async fn fetch(client: &RpcClient, topic_id: TopicId, version: i16, offset: i64)
         ..Default::default()
     };
 
-    let mut reply = client
-        .call_at(version, &request)
-        .await
-        .expect("it is answered");
+    let mut reply = client.answer_at(version, &request).await;
     assert_eq!(reply.error_code, 0);
 
     let answer = reply.responses[0].partitions.remove(0);
@@ -308,31 +291,7 @@ async fn produce_keyless(
 #[test]
 fn produce_names_rejected_records_since_version_8() {
     with_connection("versions-record-errors", async |client| {
-        let config = CreatableTopicConfig {
-            name: Str::from("cleanup.policy"),
-            value: Some(Str::from("compact")),
-            ..Default::default()
-        };
-
-        let topic = CreatableTopic {
-            name: Str::from(TOPIC),
-            num_partitions: 1,
-            replication_factor: 1,
-            configs: vec![config],
-            ..Default::default()
-        };
-
-        let request = CreateTopicsRequest {
-            topics: vec![topic],
-            timeout_ms: TIMEOUT_MS,
-            ..Default::default()
-        };
-        let id = client
-            .call_at(7, &request)
-            .await
-            .expect("it is answered")
-            .topics[0]
-            .topic_id;
+        let id = create_with(&client, TOPIC, 7, ("cleanup.policy", "compact")).await;
 
         for version in 7..=*ApiKey::Produce.versions().end() {
             let answer = produce_keyless(&client, id, version).await;
@@ -413,10 +372,7 @@ async fn delete_records(client: &RpcClient, version: i16, topic: &str, offset: i
         timeout_ms: TIMEOUT_MS,
         ..Default::default()
     };
-    let reply = client
-        .call_at(version, &request)
-        .await
-        .expect("it is answered");
+    let reply = client.answer_at(version, &request).await;
     let answer = &reply.topics[0].partitions[0];
     (answer.error_code, answer.low_watermark)
 }
@@ -425,15 +381,8 @@ async fn delete_records(client: &RpcClient, version: i16, topic: &str, offset: i
 fn duplicate_names_are_answered_once() {
     with_connection("versions-twice", async |client| {
         create(&client, TOPIC, 7).await;
-        let topic = MetadataRequestTopic {
-            name: Some(Str::from(TOPIC)),
-            ..Default::default()
-        };
-        let request = MetadataRequest {
-            topics: Some(vec![topic; 1000]),
-            ..Default::default()
-        };
-        let reply = client.call_at(12, &request).await.expect("it is answered");
+        let request = rpc::metadata(&[TOPIC; 1000]);
+        let reply = client.answer_at(12, &request).await;
         assert_eq!(reply.topics.len(), 1);
 
         let partition = ListOffsetsPartition {
@@ -451,7 +400,7 @@ fn duplicate_names_are_answered_once() {
             topics: vec![topic; 9],
             ..Default::default()
         };
-        let reply = client.call_at(7, &request).await.expect("it is answered");
+        let reply = client.answer_at(7, &request).await;
         let codes: Vec<i16> = reply
             .topics
             .iter()
@@ -474,7 +423,7 @@ fn duplicate_names_are_answered_once() {
             resources,
             ..Default::default()
         };
-        let reply = client.call_at(4, &request).await.expect("it is answered");
+        let reply = client.answer_at(4, &request).await;
         let described: Vec<bool> = reply
             .results
             .iter()
@@ -489,23 +438,8 @@ fn duplicate_names_are_answered_once() {
 }
 
 async fn list_offset(client: &RpcClient, timestamp: i64) -> i64 {
-    let partition = ListOffsetsPartition {
-        partition_index: 0,
-        current_leader_epoch: -1,
-        timestamp,
-        ..Default::default()
-    };
-    let topic = ListOffsetsTopic {
-        name: Str::from(TOPIC),
-        partitions: vec![partition],
-        ..Default::default()
-    };
-    let request = ListOffsetsRequest {
-        replica_id: -1,
-        topics: vec![topic],
-        ..Default::default()
-    };
-    let reply = client.call_at(7, &request).await.expect("it is answered");
+    let request = rpc::list_offsets(TOPIC, timestamp);
+    let reply = client.answer_at(7, &request).await;
     reply.topics[0].partitions[0].offset
 }
 
@@ -601,19 +535,13 @@ fn every_version_of_delete_topics() {
                 ..Default::default()
             };
 
-            let reply = client
-                .call_at(version, &request)
-                .await
-                .expect("it is answered");
+            let reply = client.answer_at(version, &request).await;
             assert_eq!(
                 reply.responses[0].error_code, 0,
                 "version {version}: {reply:?}"
             );
 
-            let again = client
-                .call_at(version, &request)
-                .await
-                .expect("it is answered");
+            let again = client.answer_at(version, &request).await;
             let unknown = if version >= 6 { 100 } else { 3 };
             assert_eq!(again.responses[0].error_code, unknown, "version {version}");
         }
@@ -630,23 +558,11 @@ fn every_version_of_metadata() {
                 (vec![TOPIC, "missing"], vec![0, 3]),
                 (vec!["a b"], vec![17]),
             ] {
-                let topics = names.iter().map(|name| MetadataRequestTopic {
-                    name: Some(Str::copy_from(name)),
-                    ..Default::default()
-                });
-                let request = MetadataRequest {
-                    topics: Some(topics.collect()),
-                    // versions before 4 have no field for this, and always create topics
-                    allow_auto_topic_creation: version < 4,
-                    ..Default::default()
-                };
+                let mut request = rpc::metadata(&names);
+                // versions before 4 have no field for this, and always create topics
+                request.allow_auto_topic_creation = version < 4;
                 let missing_is_made = version < 4;
-                let ask = async || {
-                    client
-                        .call_at(version, &request)
-                        .await
-                        .expect("it is answered")
-                };
+                let ask = async || client.answer_at(version, &request).await;
                 let codes = |reply: &MetadataResponse| -> Vec<i16> {
                     reply.topics.iter().map(|topic| topic.error_code).collect()
                 };
@@ -697,10 +613,7 @@ fn every_version_of_metadata() {
                     allow_auto_topic_creation: false,
                     ..Default::default()
                 };
-                let reply = client
-                    .call_at(version, &request)
-                    .await
-                    .expect("it is answered");
+                let reply = client.answer_at(version, &request).await;
                 assert_eq!(reply.topics[0].name.as_deref(), Some(TOPIC));
             }
 
@@ -710,7 +623,7 @@ fn every_version_of_metadata() {
                     allow_auto_topic_creation: version < 4,
                     ..Default::default()
                 };
-                let reply = client.call_at(version, &all).await.expect("it is answered");
+                let reply = client.answer_at(version, &all).await;
                 assert!(
                     reply
                         .topics
@@ -750,26 +663,8 @@ fn every_version_of_list_offsets() {
             }
 
             for (timestamp, expected) in questions {
-                let partition = ListOffsetsPartition {
-                    partition_index: 0,
-                    current_leader_epoch: -1,
-                    timestamp,
-                    ..Default::default()
-                };
-                let topic = ListOffsetsTopic {
-                    name: Str::from(TOPIC),
-                    partitions: vec![partition],
-                    ..Default::default()
-                };
-                let request = ListOffsetsRequest {
-                    replica_id: -1,
-                    topics: vec![topic],
-                    ..Default::default()
-                };
-                let reply = client
-                    .call_at(version, &request)
-                    .await
-                    .expect("it is answered");
+                let request = rpc::list_offsets(TOPIC, timestamp);
+                let reply = client.answer_at(version, &request).await;
                 let answer = &reply.topics[0].partitions[0];
                 assert_eq!(
                     (answer.error_code, answer.offset),
@@ -802,10 +697,7 @@ fn every_version_of_describe_and_incremental_alter_configs() {
                 resources: vec![resource],
                 ..Default::default()
             };
-            let reply = client
-                .call_at(version, &request)
-                .await
-                .expect("it is answered");
+            let reply = client.answer_at(version, &request).await;
             assert_eq!(
                 reply.responses[0].error_code, 0,
                 "version {version}: {reply:?}"
@@ -843,10 +735,7 @@ fn every_version_of_describe_and_incremental_alter_configs() {
                 ..Default::default()
             };
 
-            let reply = client
-                .call_at(version, &request)
-                .await
-                .expect("it is answered");
+            let reply = client.answer_at(version, &request).await;
             let answers: Vec<(i16, usize)> = reply
                 .results
                 .iter()
@@ -910,10 +799,7 @@ fn every_version_of_the_other_apis() {
                 transaction_timeout_ms: 1,
                 ..Default::default()
             };
-            let reply = client
-                .call_at(version, &request)
-                .await
-                .expect("it is answered");
+            let reply = client.answer_at(version, &request).await;
             assert_eq!(
                 (reply.error_code, reply.producer_epoch),
                 (0, 0),
@@ -929,10 +815,7 @@ fn every_version_of_the_other_apis() {
                 client_software_version: Str::from("1"),
                 ..Default::default()
             };
-            let reply = client
-                .call_at(version, &request)
-                .await
-                .expect("it is answered");
+            let reply = client.answer_at(version, &request).await;
             let produce = reply
                 .api_keys
                 .iter()

@@ -3,6 +3,7 @@
 use milena_wire::messages::fetch_response::PartitionData;
 
 use super::*;
+use crate::support::{Ask, rpc};
 
 /// Fetches one partition of the topic without waiting.
 async fn fetch_once(
@@ -20,7 +21,7 @@ async fn fetch_once(
         }],
         ..Default::default()
     };
-    let mut reply = client.call_at(version, &request).await.unwrap();
+    let mut reply = client.answer_at(version, &request).await;
     reply.responses.remove(0).partitions.remove(0)
 }
 
@@ -59,17 +60,9 @@ fn an_unknown_isolation_level_is_refused() {
             assert_eq!(answer.error_code, refused);
         }
 
-        let request = ListOffsetsRequest {
-            replica_id: -1,
-            isolation_level: 2,
-            topics: vec![ListOffsetsTopic {
-                name: TOPIC.into(),
-                partitions: vec![Default::default()],
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-        let reply = client.call_at(7, &request).await.unwrap();
+        let mut request = rpc::list_offsets(TOPIC, 0);
+        request.isolation_level = 2;
+        let reply = client.answer_at(7, &request).await;
         assert_eq!(reply.topics[0].partitions[0].error_code, refused);
     });
 }
@@ -97,10 +90,10 @@ fn a_broker_that_is_not_the_coordinator_uses_up_no_producer_id() {
             transaction_timeout_ms: TIMEOUT_MS,
             ..Default::default()
         };
-        let refused = client.call_at(4, &request).await.unwrap();
+        let refused = client.answer_at(4, &request).await;
         assert_eq!(refused.error_code, ErrorCode::NotCoordinator.code());
 
         request.transactional_id = None;
-        assert_eq!(client.call_at(4, &request).await.unwrap().producer_id, 0);
+        assert_eq!(client.answer_at(4, &request).await.producer_id, 0);
     });
 }

@@ -6,6 +6,7 @@ use milena_wire::messages::create_topics_request::CreatableReplicaAssignment;
 
 use super::*;
 use crate::support::cluster::{Cluster, random_id, wait_for};
+use crate::support::{Ask, rpc, wait_until};
 
 /// The indexes of the nodes. Their ids are higher by one.
 const LEADER: usize = 0;
@@ -43,39 +44,23 @@ fn with_replicated_topic(name: &str) -> Cluster {
 }
 
 fn call<R: Request>(cluster: &Cluster, index: usize, version: i16, request: &R) -> R::Response {
-    let address = cluster.address(index);
-    let (_, port) = address.rsplit_once(':').unwrap();
     let host = crate::support::host();
-    host.block_on(async {
-        let client = connect(&host.runtime(), port.parse().unwrap(), "replicas").await;
-        client.call_at(version, request).await.unwrap()
-    })
+    let client = rpc::connect(&host, &cluster.address(index), "replicas");
+    host.block_on(client.answer_at(version, request))
 }
 
 #[test]
 fn a_follower_lists_offsets_only_for_the_debugging_replica() {
     let cluster = with_replicated_topic("versions-follower");
     let latest = |replica_id| {
-        let request = ListOffsetsRequest {
-            replica_id,
-            topics: vec![ListOffsetsTopic {
-                name: TOPIC.into(),
-                partitions: vec![ListOffsetsPartition {
-                    timestamp: -1,
-                    ..Default::default()
-                }],
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
+        let mut request = rpc::list_offsets(TOPIC, -1);
+        request.replica_id = replica_id;
         let reply = call(&cluster, FOLLOWER, 7, &request);
         let answer = &reply.topics[0].partitions[0];
         (answer.error_code, answer.offset)
     };
 
-    wait_for("the follower answers", || {
-        (latest(-2) == (0, 0)).then_some(())
-    });
+    wait_until("the follower answers", || latest(-2) == (0, 0));
     assert_eq!(latest(-1), (ErrorCode::NotLeaderOrFollower.code(), -1));
 }
 
@@ -84,13 +69,7 @@ fn only_version_0_of_metadata_leaves_out_a_stopped_replica() {
     let mut cluster = with_replicated_topic("versions-stopped-replica");
     cluster.stop(FOLLOWER);
 
-    let request = MetadataRequest {
-        topics: Some(vec![MetadataRequestTopic {
-            name: Some(TOPIC.into()),
-            ..Default::default()
-        }]),
-        ..Default::default()
-    };
+    let request = rpc::metadata(&[TOPIC]);
     let replicas = |version| {
         let mut reply = wait_for("the follower is fenced", || {
             let reply = call(&cluster, LEADER, version, &request);

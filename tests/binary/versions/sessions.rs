@@ -9,6 +9,7 @@ use milena_wire::messages::fetch_request::{
 use milena_wire::messages::fetch_response::FetchResponse;
 
 use super::{create, produce, with_connection};
+use crate::support::Ask;
 
 /// Requests partition 0 of each topic in `wanted` from the given offset, without waiting.
 async fn ask(
@@ -41,7 +42,7 @@ async fn ask(
         forgotten_topics_data: forgotten.iter().map(gone).collect(),
         ..Default::default()
     };
-    client.call_at(17, &request).await.expect("it is answered")
+    client.answer_at(17, &request).await
 }
 
 /// The topics in an answer.

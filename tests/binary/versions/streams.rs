@@ -15,6 +15,7 @@ use milena_wire::messages::streams_group_topology_description_update_request::St
 use milena_wire::{ApiKey, Str};
 
 use super::{PATIENCE, TOPIC, connect, create, with_settings};
+use crate::support::Ask;
 
 /// The APIs that are tested here.
 pub(super) const ASKED: [ApiKey; 3] = [
@@ -61,11 +62,8 @@ async fn join_until(
     };
 
     loop {
-        client.call_at(0, &find).await.expect("it is answered");
-        let reply = client
-            .call_at(version, &request)
-            .await
-            .expect("it is answered");
+        client.answer_at(0, &find).await;
+        let reply = client.answer_at(version, &request).await;
         if is_expected(&reply) {
             return;
         }
@@ -89,7 +87,7 @@ fn every_version_of_the_apis_for_streams_groups() {
         create(&client, TOPIC, 7).await;
 
         let update = StreamsGroupTopologyDescriptionUpdateRequest::default();
-        let refused = client.call(&update).await.expect("it is answered");
+        let refused = client.answer(&update).await;
         assert_eq!(refused.error_code, ErrorCode::UnsupportedVersion.code());
 
         for version in ApiKey::StreamsGroupHeartbeat.versions() {
@@ -121,11 +119,7 @@ fn every_version_of_the_apis_for_streams_groups() {
                 group_ids,
                 ..Default::default()
             };
-            let groups = client
-                .call_at(version, &request)
-                .await
-                .expect("it is answered")
-                .groups;
+            let groups = client.answer_at(version, &request).await.groups;
             let answers: Vec<_> = groups
                 .iter()
                 .map(|group| (group.error_code, &*group.group_state))

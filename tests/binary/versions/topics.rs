@@ -4,27 +4,17 @@ use std::time::Instant;
 
 use milena_rpc::RpcClient;
 use milena_types::{ErrorCode, TopicId};
-use milena_wire::Str;
-use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 
 use super::{
     PATIENCE, TOPIC, batch, connect, create, delete_records, send_to, with_connection, with_server,
 };
+use crate::support::{Ask, rpc};
 
 const INTERNAL: &str = "__consumer_offsets";
 
 /// The error code and the number of partitions of each topic.
 async fn ask(client: &RpcClient, names: &[&'static str]) -> Vec<(i16, usize)> {
-    let named = |name: &&'static str| MetadataRequestTopic {
-        name: Some(Str::from(*name)),
-        ..Default::default()
-    };
-    let request = MetadataRequest {
-        topics: Some(names.iter().map(named).collect()),
-        allow_auto_topic_creation: true,
-        ..Default::default()
-    };
-    let reply = client.call_at(12, &request).await.expect("it is answered");
+    let reply = client.answer_at(12, &rpc::metadata(names)).await;
     reply
         .topics
         .iter()

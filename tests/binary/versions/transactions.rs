@@ -13,18 +13,16 @@ use milena_wire::messages::end_txn_request::EndTxnRequest;
 use milena_wire::messages::find_coordinator_request::FindCoordinatorRequest;
 use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 use milena_wire::messages::list_transactions_request::ListTransactionsRequest;
-use milena_wire::messages::produce_request::{
-    PartitionProduceData, ProduceRequest, TopicProduceData,
-};
 use milena_wire::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
 use milena_wire::messages::write_txn_markers_request::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
 };
-use milena_wire::{ApiKey, Records, Str};
+use milena_wire::{ApiKey, Str};
 
-use super::{TIMEOUT_MS, TOPIC, connect, create, with_settings};
+use super::{TOPIC, connect, create, with_settings};
+use crate::support::{Ask, rpc};
 
 /// The APIs that are tested here.
 pub(super) const ASKED: [ApiKey; 7] = [
@@ -37,7 +35,6 @@ pub(super) const ASKED: [ApiKey; 7] = [
     ApiKey::ListTransactions,
 ];
 
-const ANSWERED: &str = "it is answered";
 const GROUP: &str = "group";
 
 #[test]
@@ -53,14 +50,7 @@ fn every_version_of_the_apis_for_transactions() {
                 ..Default::default()
             };
 
-            assert_eq!(
-                client
-                    .call_at(3, &request)
-                    .await
-                    .expect(ANSWERED)
-                    .error_code,
-                0
-            );
+            assert_eq!(client.answer_at(3, &request).await.error_code, 0);
         }
 
         for level in 0..=6 {
@@ -96,9 +86,8 @@ async fn commit(client: &RpcClient, topic_id: TopicId, level: i16) {
     };
 
     let reply = client
-        .call_at(version(ApiKey::AddOffsetsToTxn), &request)
-        .await
-        .expect(ANSWERED);
+        .answer_at(version(ApiKey::AddOffsetsToTxn), &request)
+        .await;
     assert_eq!(reply.error_code, 0, "level {level}");
 
     let by_id = version(ApiKey::TxnOffsetCommit) >= 6;
@@ -122,16 +111,15 @@ async fn commit(client: &RpcClient, topic_id: TopicId, level: i16) {
     };
 
     let reply = client
-        .call_at(version(ApiKey::TxnOffsetCommit), &request)
-        .await
-        .expect(ANSWERED);
+        .answer_at(version(ApiKey::TxnOffsetCommit), &request)
+        .await;
     assert_eq!(reply.topics[0].partitions[0].error_code, 0, "level {level}");
 
     let describe = DescribeTransactionsRequest {
         transactional_ids: vec![id.clone()],
         ..Default::default()
     };
-    let described = client.call_at(0, &describe).await.expect(ANSWERED);
+    let described = client.answer_at(0, &describe).await;
     assert_eq!(
         &*described.transaction_states[0].transaction_state,
         "Ongoing"
@@ -145,10 +133,7 @@ async fn commit(client: &RpcClient, topic_id: TopicId, level: i16) {
         ..Default::default()
     };
 
-    let reply = client
-        .call_at(version(ApiKey::EndTxn), &request)
-        .await
-        .expect(ANSWERED);
+    let reply = client.answer_at(version(ApiKey::EndTxn), &request).await;
     let next_epoch = if version(ApiKey::EndTxn) >= 5 { 1 } else { -1 };
     assert_eq!(
         (reply.error_code, reply.producer_epoch),
@@ -161,9 +146,8 @@ async fn commit(client: &RpcClient, topic_id: TopicId, level: i16) {
         ..Default::default()
     };
     let listed = client
-        .call_at(version(ApiKey::ListTransactions), &list)
-        .await
-        .expect(ANSWERED);
+        .answer_at(version(ApiKey::ListTransactions), &list)
+        .await;
     let listed: Vec<&Str> = listed
         .transaction_states
         .iter()
@@ -181,7 +165,7 @@ async fn init(client: &RpcClient, id: &Str, version: i16) -> i64 {
     };
     let loading = ErrorCode::CoordinatorLoadInProgress.code();
     let producer = loop {
-        let reply = client.call_at(version, &request).await.expect(ANSWERED);
+        let reply = client.answer_at(version, &request).await;
         if reply.error_code != loading {
             break reply;
         }
@@ -208,26 +192,11 @@ async fn back_to_back(client: &RpcClient) {
         );
         batch.append(Timestamp(1_700_000_000_000), None, Some(b"value"), &[]);
 
-        let records = Some(Records::from(batch.build(Offset(0))));
-        let partition_data = vec![PartitionProduceData {
-            records,
-            ..Default::default()
-        }];
-
-        let produce = ProduceRequest {
-            transactional_id: Some(id.clone()),
-            acks: -1,
-            timeout_ms: TIMEOUT_MS,
-            topic_data: vec![TopicProduceData {
-                name: Str::from(TOPIC),
-                partition_data,
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
+        let mut produce = rpc::produce(TOPIC, batch.build(Offset(0)));
+        produce.transactional_id = Some(id.clone());
 
         let code = loop {
-            let reply = client.call_at(12, &produce).await.expect(ANSWERED);
+            let reply = client.answer_at(12, &produce).await;
             let code = reply.responses[0].partition_responses[0].error_code;
             // a slow disk: the marker took longer than a batch waits for it
             if code != ErrorCode::NotEnoughReplicas.code() {
@@ -243,7 +212,7 @@ async fn back_to_back(client: &RpcClient) {
             committed: true,
             ..Default::default()
         };
-        assert_eq!(client.call_at(5, &end).await.expect(ANSWERED).error_code, 0);
+        assert_eq!(client.answer_at(5, &end).await.error_code, 0);
     }
 }
 
@@ -273,7 +242,7 @@ async fn add_partition(client: &RpcClient, id: &Str, (producer, epoch): (i64, i1
             ..Default::default()
         },
     };
-    let reply = client.call_at(version, &request).await.expect(ANSWERED);
+    let reply = client.answer_at(version, &request).await;
     let topics = match version {
         ..4 => &reply.results_by_topic_v3_and_below,
         _ => &reply.results_by_transaction[0].topic_results,
@@ -305,7 +274,7 @@ async fn write_markers(client: &RpcClient) {
         let missing = ErrorCode::UnknownTopicOrPartition.code();
 
         let codes = loop {
-            let reply = client.call_at(version, &request).await.expect(ANSWERED);
+            let reply = client.answer_at(version, &request).await;
             let codes = reply.markers[0]
                 .topics
                 .iter()
@@ -337,7 +306,7 @@ async fn write_too_many_markers(client: &RpcClient) {
         markers: vec![marker],
         ..Default::default()
     };
-    let reply = client.call(&request).await.expect(ANSWERED);
+    let reply = client.answer(&request).await;
     let last_two = reply.markers[0].topics[0].partitions[9_999..]
         .iter()
         .map(|result| result.error_code);

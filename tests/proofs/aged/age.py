@@ -18,7 +18,7 @@ from proofs.aged.aged_cluster import (
     QUORUM,
     TOPICS,
     ZOOKEEPER_PORT,
-    Cluster,
+    AgedLab,
     java,
 )
 
@@ -27,7 +27,7 @@ ZOOKEEPER_BROKER = ANY_BROKER | ZOOKEEPER | {"authorizer.class.name": "kafka.sec
 MIGRATION = ZOOKEEPER | {"zookeeper.metadata.migration.enable": "true", "inter.broker.listener.name": "PLAINTEXT"}
 
 
-def live_on_zookeeper(cluster: Cluster) -> None:
+def live_on_zookeeper(cluster: AgedLab) -> None:
     zookeeper = {
         "dataDir": "zookeeper",
         "clientPortAddress": "127.0.0.1",
@@ -51,7 +51,7 @@ def live_on_zookeeper(cluster: Cluster) -> None:
     cluster.stop("broker")
 
 
-def migrate(cluster: Cluster) -> None:
+def migrate(cluster: AgedLab) -> None:
     # The upgrade comes first. It gives the logs of the oldest topics their ids, without which the migration fails.
     cluster.start("broker", BRIDGE, ZOOKEEPER_BROKER)
     cluster.wait_for("broker", "Finished loading offsets")
@@ -78,7 +78,7 @@ def migrate(cluster: Cluster) -> None:
     cluster.stop("broker", "controller")
 
 
-def upgrade_and_save(cluster: Cluster, result: Path) -> None:
+def upgrade_and_save(cluster: AgedLab, result: Path) -> None:
     cluster.start("controller", NEWEST, KRAFT_CONTROLLER)
     cluster.start("broker", NEWEST, KRAFT_BROKER)
     cluster.wait_for("broker", "Kafka Server started")
@@ -94,7 +94,7 @@ def upgrade_and_save(cluster: Cluster, result: Path) -> None:
 
 
 def age(result: Path) -> None:
-    with Cluster() as cluster:
+    with AgedLab() as cluster:
         live_on_zookeeper(cluster)
         migrate(cluster)
         upgrade_and_save(cluster, result)

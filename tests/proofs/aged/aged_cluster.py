@@ -80,7 +80,7 @@ def java(release: str, log: str) -> list[str]:
     return ["java", *small, logging, f"-Dpeer.log={log}", "-cp", f"{jars(release)}:."]
 
 
-class Cluster(Lab):
+class AgedLab(Lab):
     """Each process has a name, and NAME.properties and NAME.log in the folder."""
 
     def __init__(self) -> None:

@@ -17,7 +17,7 @@ from proofs.aged.aged_cluster import (
     NEWEST,
     SECOND_BROKER,
     TOPICS,
-    Cluster,
+    AgedLab,
     Settings,
 )
 
@@ -27,23 +27,23 @@ SECOND = KRAFT_BROKER | {"broker.id": "2", "node.id": "2", "log.dirs": "second",
 READY = {MILENA: "listening on", NEWEST: "Kafka Server started"}
 
 
-def start(cluster: Cluster, release: str, broker: Settings) -> None:
+def start(cluster: AgedLab, release: str, broker: Settings) -> None:
     cluster.start("controller", release, KRAFT_CONTROLLER)
     cluster.start("broker", release, broker)
     cluster.wait_for("broker", READY[release])
 
 
-def check_records(cluster: Cluster, aged: Path) -> None:
+def check_records(cluster: AgedLab, aged: Path) -> None:
     for topic in TOPICS:
         assert cluster.records(topic) == (aged / f"dump/{topic}.txt").read_text(), topic
 
 
-def reassign(cluster: Cluster, broker: str) -> None:
+def reassign(cluster: AgedLab, broker: str) -> None:
     for topic in [*TOPICS, "__consumer_offsets", "__transaction_state"]:
         cluster.run(programs.milena(), "topic", "reassign", topic, "--to", broker, "--wait", "-b", BROKER)
 
 
-def test_replicate_both_ways(cluster: Cluster, aged: Path) -> None:
+def test_replicate_both_ways(cluster: AgedLab, aged: Path) -> None:
     """A broker of Milena takes all partitions from Kafka's, and gives them back."""
     start(cluster, NEWEST, KRAFT_BROKER)
     config = cluster.properties("second", SECOND)
@@ -57,7 +57,7 @@ def test_replicate_both_ways(cluster: Cluster, aged: Path) -> None:
     cluster.stop("second", "broker", "controller")
 
 
-def test_take_over_and_go_back(cluster: Cluster, aged: Path) -> None:
+def test_take_over_and_go_back(cluster: AgedLab, aged: Path) -> None:
     """Milena runs in the place of both nodes and compacts the old formats. Then Kafka runs again."""
     start(cluster, MILENA, KRAFT_BROKER)
     check_records(cluster, aged)
@@ -86,7 +86,7 @@ def aged(shared_lab: Lab) -> Path:
 
 
 @pytest.fixture
-def cluster(aged: Path) -> Iterator[Cluster]:
-    with Cluster() as cluster:
+def cluster(aged: Path) -> Iterator[AgedLab]:
+    with AgedLab() as cluster:
         cluster.run("tar", "--zstd", "-xf", str(aged / "cluster.tar.zst"))
         yield cluster

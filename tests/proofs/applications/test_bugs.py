@@ -107,7 +107,7 @@ def prove(case: Case) -> bool:
     output = log.read_text()
 
     if case.cause:
-        is_right = status == 1 and f"\n{case.cause}: " in output and case.cure in output.partition("\ncure: ")[2]
+        is_right = status == 1 and f"\n{case.cause}: " in output and case.cure in output.partition("\nfix: ")[2]
     else:
         is_right = status == 0 and "struck nothing" not in output
     result = (case.cause or "no finding") if is_right else f"FAILED\n{output}"

@@ -14,8 +14,9 @@ use milena_log::{Committer, Log, LogConfig, RecoveryPoints, RecoveryReport};
 use milena_runtime::{Disk, Lane, Runtime};
 use milena_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp, Uuid};
 
-use crate::support::kafka::{Kafka, tool};
-use crate::support::{ANY_PORT, Scratch, Server};
+use crate::lone_kafka::Kafka;
+use crate::support::kafka::tool;
+use crate::support::{Run, Scratch, Server, assert_contains, entries, names_in, wait_until};
 
 const CODECS: [Compression; 5] = [
     Compression::None,
@@ -328,11 +329,7 @@ fn newest<'a>(lines: impl IntoIterator<Item = &'a String>) -> BTreeMap<&'a str, 
 
 /// Checks every file of a partition directory with `kafka-dump-log`.
 fn dump_all(dir: &Path) {
-    let mut files: Vec<PathBuf> = fs::read_dir(dir)
-        .expect("it is there")
-        .map(|e| e.expect("listed").path())
-        .collect();
-    files.sort();
+    let files = entries(dir);
 
     let named = |suffix: &str| -> Vec<&PathBuf> {
         files
@@ -386,12 +383,12 @@ fn dump_all(dir: &Path) {
 
 #[test]
 fn directories_of_kafka_can_be_read_appended_to_and_returned() {
-    let kafka = kafka("kafka-directories");
+    let mut kafka = kafka("kafka-directories");
     kafka.write(0);
-    kafka.stop();
+    kafka.node.stop(0);
     kafka.restart();
     kafka.write(1);
-    kafka.crash();
+    kafka.node.kill(0);
     kafka.restart();
     kafka.write(2);
     kafka.settle("compacted", 250);
@@ -403,7 +400,7 @@ fn directories_of_kafka_can_be_read_appended_to_and_returned() {
         shown.len(),
         committed.len()
     );
-    kafka.stop();
+    kafka.node.stop(0);
 
     let expected = take_over(&kafka.data(), &shown, false);
     for topic in TOPICS {
@@ -439,21 +436,19 @@ fn directories_of_kafka_can_be_read_appended_to_and_returned() {
 
 #[test]
 fn the_directories_of_a_killed_kafka_are_recovered() {
-    let kafka = kafka("kafka-killed");
+    let mut kafka = kafka("kafka-killed");
     kafka.write(0);
     kafka.settle("compacted", 250);
     kafka.write(1);
-    kafka.crash();
+    kafka.node.kill(0);
 
     // the page cache survives a killed process, so all records exist, but there is no clean
     // shutdown marker
     let copy = Scratch::new("kafka-killed-copy");
-    let status = std::process::Command::new("cp")
+    std::process::Command::new("cp")
         .arg("-a")
-        .arg(kafka.data())
-        .arg(copy.path())
-        .status();
-    assert!(status.expect("cp runs").success());
+        .args([kafka.data(), copy.path().join("data")])
+        .succeed();
     kafka.restart();
     let shown = kafka.show("read_uncommitted", &TOPICS);
     take_over(&copy.path().join("data"), &shown, true);
@@ -510,7 +505,7 @@ async fn write_alone(ours: &Ours, topic: &str, id: Uuid) -> Vec<String> {
 
 #[test]
 fn kafka_serves_directories_that_we_have_written() {
-    let kafka = Kafka::start("kafka-serves-ours", &[]);
+    let mut kafka = Kafka::start("kafka-serves-ours", &[]);
     let ids: Vec<(&str, Uuid)> = ["records", "transactions"]
         .map(|topic| {
             (
@@ -524,7 +519,7 @@ fn kafka_serves_directories_that_we_have_written() {
         .into();
 
     // Kafka leads with epoch 0 now, and with 2 after a restart; our epochs are 0 and 1
-    kafka.stop();
+    kafka.node.stop(0);
     for (topic, _) in &ids {
         fs::remove_dir_all(kafka.data().join(format!("{topic}-0"))).expect("Kafka made it");
     }
@@ -571,52 +566,30 @@ fn kafka_serves_directories_that_we_have_written() {
 fn kafka_dump_log_accepts_every_file_of_our_node() {
     let scratch = Scratch::new("dump-ours");
     let data = scratch.path().join("data");
-    let server = Server::start(
+    let server = Server::with(
         &data,
-        ANY_PORT,
-        &["--set", "metadata.log.max.record.bytes.between.snapshots=1"],
+        &["metadata.log.max.record.bytes.between.snapshots=1"],
     );
 
     let metadata = data.join("__cluster_metadata-0");
     let snapshots = || {
-        let names = fs::read_dir(&metadata).expect("the node made it");
-        let names = names.map(|entry| {
-            entry
-                .expect("listed")
-                .file_name()
-                .into_string()
-                .expect("UTF-8")
-        });
-        names
+        names_in(&metadata)
             .filter(|name| name.ends_with(".checkpoint") && !name.starts_with(&"0".repeat(20)))
             .count()
     };
 
     for topic in ["orders", "other"] {
         let before = snapshots();
-        let produced = std::process::Command::new(crate::support::binary())
-            .args(["topic", "create", topic, "-b", &server.address])
-            .output()
-            .expect("the built binary runs");
-        assert!(
-            produced.status.success(),
-            "{}",
-            String::from_utf8_lossy(&produced.stderr)
-        );
+        server.command(&["topic", "create", topic]).succeed();
 
         // snapshots are written in the background
-        let until = std::time::Instant::now() + std::time::Duration::from_secs(20);
-        while snapshots() == before {
-            assert!(std::time::Instant::now() < until, "no snapshot was taken");
-            std::thread::sleep(std::time::Duration::from_millis(20));
-        }
+        wait_until("a snapshot is taken", || snapshots() != before);
     }
 
     assert!(server.stop().success());
     dump_all(&data.join("orders-0"));
 
-    for entry in fs::read_dir(&metadata).expect("the node made it") {
-        let path = entry.expect("listed").path();
+    for path in entries(&metadata) {
         if path
             .extension()
             .is_some_and(|kind| kind == "log" || kind == "checkpoint")
@@ -641,21 +614,15 @@ fn kafka_dump_log_accepts_every_file_of_our_node() {
                 .file_name()
                 .is_some_and(|name| name.as_encoded_bytes().starts_with(&[b'0'; 20]));
             if !is_log && !is_formatting {
-                assert!(
-                    said.contains("SnapshotHeader") && said.contains("SnapshotFooter"),
-                    "{said}"
-                );
-                assert!(
-                    said.contains("KRaftVoters") && said.contains("FEATURE_LEVEL_RECORD"),
-                    "{said}"
-                );
+                assert_contains(&said, "SnapshotHeader");
+                assert_contains(&said, "SnapshotFooter");
+                assert_contains(&said, "KRaftVoters");
+                assert_contains(&said, "FEATURE_LEVEL_RECORD");
             }
 
             if is_log {
-                assert!(
-                    said.contains("TOPIC_RECORD") && said.contains("\"orders\""),
-                    "{said}"
-                );
+                assert_contains(&said, "TOPIC_RECORD");
+                assert_contains(&said, "\"orders\"");
             }
         }
     }

@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use crate::support::cluster::{random_id, wait_for};
 use crate::support::mixed::Mixed;
+use crate::support::{Run, assert_contains, stderr, wait_until};
 
 const CONTROLLER: usize = 0;
 const BROKERS: [usize; 2] = [1, 2];
@@ -19,8 +20,7 @@ fn a_broker_is_drained_although_the_controller_refuses_its_cordon() {
     );
     mixed.run(CONTROLLER);
     for index in BROKERS {
-        let formatted = mixed.cluster.format(index, &["-t", &id]);
-        assert!(formatted.status.success(), "{formatted:?}");
+        mixed.cluster.format(index, &["-t", &id]).succeed();
     }
     mixed.cluster.start(&BROKERS);
 
@@ -36,21 +36,21 @@ fn a_broker_is_drained_although_the_controller_refuses_its_cordon() {
     until_last_broker_has(2);
 
     let drained = cluster.command(1, &["cluster", "drain", "3", "--wait"]);
-    let warning = String::from_utf8_lossy(&drained.stderr);
+    let warning = stderr(&drained);
     assert!(drained.status.success(), "{drained:?}");
-    assert!(warning.contains("broker 3 cannot be cordoned"), "{warning}");
+    assert_contains(&warning, "broker 3 cannot be cordoned");
     until_last_broker_has(0);
 
     succeed("cluster balance --execute");
     until_last_broker_has(2);
-    wait_for("the throttle is gone", || {
-        (!succeed("cluster settings").contains("throttle")).then_some(())
+    wait_until("the throttle is gone", || {
+        !succeed("cluster settings").contains("throttle")
     });
 
     succeed("cluster drain 3 --wait");
     mixed.cluster.stop(2);
-    wait_for("broker 3 is forgotten", || {
+    wait_until("broker 3 is forgotten", || {
         let forgotten = mixed.cluster.command(1, &["cluster", "forget", "3"]);
-        forgotten.status.success().then_some(())
+        forgotten.status.success()
     });
 }

@@ -9,6 +9,7 @@
 
 mod directories;
 mod drain;
+mod lone_kafka;
 mod migration;
 mod quorum;
 mod replication;
@@ -16,4 +17,3 @@ mod siege;
 #[path = "../../binary/support/mod.rs"]
 mod support;
 mod takeover;
-mod tools;

@@ -1,13 +1,11 @@
 //! Follows `docs/operate/moving-in.md` from a node of Apache Kafka to a cluster without it. Run by
 //! `cargo xtask qualify kafka-migration`.
 
-use std::fs;
-
 use serde_json::Value;
 
 use crate::support::cluster::{random_id, wait_for};
 use crate::support::mixed::Mixed;
-use crate::support::{Scratch, milena};
+use crate::support::{Run, milena, stderr, stdout};
 
 const KAFKA: usize = 0;
 const OURS: usize = 1;
@@ -25,13 +23,7 @@ fn a_node_that_joins_takes_over_partitions_groups_and_the_quorum() {
     let ours = mixed.address(OURS);
 
     run(&kafka, "topic create orders");
-    let scratch = Scratch::new("migration-records");
-    fs::create_dir_all(scratch.path()).unwrap();
-    for value in ["first", "second"] {
-        let file = scratch.path().join(value);
-        fs::write(&file, value).unwrap();
-        run(&kafka, &format!("produce orders --file {}", file.display()));
-    }
+    milena(&["produce", "orders", "-b", &kafka]).succeed_with("first\nsecond\n");
     let consume = "consume orders --group billing --from beginning --count 1";
     assert_eq!(run(&kafka, consume), "first\n");
 
@@ -39,10 +31,10 @@ fn a_node_that_joins_takes_over_partitions_groups_and_the_quorum() {
     assert_eq!(report["ways"][1]["way"], "joining");
     assert_eq!(report["ways"][1]["fits"], "yes", "{report}");
 
-    let formatted = mixed
+    mixed
         .cluster
-        .format(OURS, &["-t", &id, "--no-initial-controllers"]);
-    assert!(formatted.status.success(), "{formatted:?}");
+        .format(OURS, &["-t", &id, "--no-initial-controllers"])
+        .succeed();
     mixed.cluster.start(&[OURS]);
     let controller_port = mixed.cluster.members[OURS].controller.unwrap();
     run(&ours, &format!("cluster add 2@127.0.0.1:{controller_port}"));
@@ -60,9 +52,9 @@ fn a_node_that_joins_takes_over_partitions_groups_and_the_quorum() {
 fn run(address: &str, line: &str) -> String {
     let arguments: Vec<&str> = line.split(' ').chain(["-b", address]).collect();
     wait_for(line, || {
-        let output = milena(&arguments).output().unwrap();
-        eprint!("{}", String::from_utf8_lossy(&output.stderr));
-        let printed = String::from_utf8(output.stdout).unwrap();
+        let output = milena(&arguments).feed("");
+        eprint!("{}", stderr(&output));
+        let printed = stdout(&output);
         output.status.success().then_some(printed)
     })
 }

@@ -4,14 +4,10 @@
 //! so it is not part of the default tests: `cargo xtask qualify kafka-quorum`, or
 //! `cargo test -p milena --test beside_kafka quorum::`.
 
-use milena_wire::Str;
-use milena_wire::messages::describe_quorum_request::{
-    DescribeQuorumRequest, PartitionData, TopicData,
-};
-
-use crate::support::cluster::{random_id, wait_for};
+use crate::support::cluster::{describe_quorum, random_id, wait_for};
 use crate::support::kafka::tool;
 use crate::support::mixed::Mixed;
+use crate::support::{Run, wait_until};
 
 /// The index of our node. The other nodes are Kafka's.
 const OURS: usize = 2;
@@ -31,11 +27,13 @@ impl Quorum {
             mixed.format_kafka(index, &["-t", &id, "--initial-controllers", &voters]);
         }
 
-        let formatted = mixed.cluster.format(
-            OURS,
-            &["--cluster-id", &id, "--initial-controllers", &voters],
-        );
-        assert!(formatted.status.success(), "{formatted:?}");
+        mixed
+            .cluster
+            .format(
+                OURS,
+                &["--cluster-id", &id, "--initial-controllers", &voters],
+            )
+            .succeed();
         (0..OURS).for_each(|index| mixed.run(index));
         let mut quorum = Quorum { mixed };
 
@@ -48,18 +46,7 @@ impl Quorum {
 
     /// The leader according to these nodes, and the replicas that lag behind it.
     fn leader(&self, among: &[usize]) -> (usize, Vec<i32>) {
-        let topic_name = Str::from("__cluster_metadata");
-        let partitions = vec![PartitionData::default()];
-        let topic = TopicData {
-            topic_name,
-            partitions,
-            ..Default::default()
-        };
-        let request = DescribeQuorumRequest {
-            topics: vec![topic],
-            ..Default::default()
-        };
-
+        let request = describe_quorum();
         wait_for("a leader of the mixed quorum", || {
             among.iter().find_map(|index| {
                 let told = self.mixed.cluster.ask(*index, &request)?;
@@ -90,23 +77,16 @@ impl Quorum {
     }
 
     fn create_by_ours(&self, topic: &str) {
-        wait_for("a topic can be created by ours", || {
-            let created = self
-                .mixed
-                .cluster
-                .command(OURS, &["topic", "create", topic, "--partitions", "3"]);
-            let said = String::from_utf8_lossy(&created.stderr).into_owned();
-            (created.status.success() || said.contains("already exists")).then_some(())
-        });
+        let create = ["topic", "create", topic, "--partitions", "3"];
+        self.mixed.cluster.insist(OURS, &create, "already exists");
     }
 
     fn until_ours_shows(&self, topic: &str) {
-        wait_for("ours shows a topic", || {
+        wait_until("ours shows a topic", || {
             self.mixed
                 .cluster
                 .succeed(OURS, &["topic", "list"])
                 .contains(topic)
-                .then_some(())
         });
     }
 }
@@ -132,8 +112,8 @@ fn our_controller_follows_kafkas_takes_over_and_returns_leadership() {
     quorum.create_by_kafka(other, "under-ours-by-kafka");
     quorum.until_ours_shows("under-ours-by-kafka");
     quorum.mixed.run(killed);
-    wait_for("Kafka's voter caught up with ours", || {
-        quorum.leader(&[OURS]).1.is_empty().then_some(())
+    wait_until("Kafka's voter caught up with ours", || {
+        quorum.leader(&[OURS]).1.is_empty()
     });
 
     quorum.mixed.cluster.kill(OURS);

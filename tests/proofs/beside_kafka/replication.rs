@@ -6,17 +6,12 @@
 //! `cargo test -p milena --test beside_kafka replication::`. KAFKA_VERSION=4.2.1 selects another
 //! release.
 
-use std::fs;
-use std::io::Write;
-use std::path::Path;
-use std::process::{Command, Stdio};
-
 use serde_json::Value;
 
-use crate::support::cluster::{random_id, wait_for};
+use crate::support::cluster::random_id;
 use crate::support::metadata_log::store;
 use crate::support::mixed::Mixed;
-use crate::support::{foreign, milena};
+use crate::support::{Run, kcat, log_bytes, milena, wait_until};
 
 const CONTROLLER: usize = 0;
 const KAFKA: usize = 1;
@@ -43,8 +38,7 @@ impl Pair {
             let version = std::env::var("KAFKA_VERSION").unwrap_or_else(|_| "4.4.0".to_owned());
             let release = &version[..version.rfind('.').expect("three numbers")];
             let begin = ["-t", &id, "--standalone", "--release-version", release];
-            let formatted = mixed.cluster.format(CONTROLLER, &begin);
-            assert!(formatted.status.success(), "{formatted:?}");
+            mixed.cluster.format(CONTROLLER, &begin).succeed();
             mixed.cluster.start(&[CONTROLLER]);
         } else {
             mixed.format_kafka(CONTROLLER, &["-t", &id, "--standalone"]);
@@ -52,59 +46,27 @@ impl Pair {
         }
 
         mixed.format_kafka(KAFKA, &["-t", &id]);
-        let formatted = mixed.cluster.format(OURS, &["-t", &id]);
-        assert!(formatted.status.success(), "{formatted:?}");
+        mixed.cluster.format(OURS, &["-t", &id]).succeed();
         mixed.run(KAFKA);
         mixed.cluster.start(&[OURS]);
 
-        let pair = Pair { mixed, written: 0 };
-        wait_for("a topic on both", || {
-            let created = pair
-                .ask(OURS, &["topic", "create", TOPIC, "-p", "1", "-r", "2"])
-                .output()
-                .ok()?;
-            let said = String::from_utf8_lossy(&created.stderr).into_owned();
-            (created.status.success() || said.contains("already exists")).then_some(())
-        });
-
-        pair
-    }
-
-    /// Runs one of our commands with the broker at `via`.
-    fn ask(&self, via: usize, arguments: &[&str]) -> Command {
-        let mut command = milena(arguments);
-        command.args(["-b", &self.mixed.address(via)]);
-        command
+        let create = ["topic", "create", TOPIC, "-p", "1", "-r", "2"];
+        mixed.cluster.insist(OURS, &create, "already exists");
+        Pair { mixed, written: 0 }
     }
 
     /// The output of one of our commands with our broker and `input`. The command must succeed.
     fn succeed(&self, arguments: &[&str], input: &str) -> String {
-        let mut command = self.ask(OURS, arguments);
-        let mut child = command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .expect("it runs");
-        child
-            .stdin
-            .take()
-            .expect("it is piped")
-            .write_all(input.as_bytes())
-            .expect("it reads all");
-
-        let output = child.wait_with_output().expect("it ends");
-        assert!(output.status.success(), "{arguments:?}");
-        String::from_utf8(output.stdout).expect("it prints UTF-8")
+        let ours = self.mixed.cluster.server(OURS);
+        ours.command(arguments).succeed_with(input)
     }
 
     /// Whether the partition has this leader and this number of in-sync replicas, according to the
     /// broker at `via`.
     fn is_led(&self, via: usize, leader: usize, in_sync: usize) -> bool {
         let id = i64::from(self.mixed.cluster.members[leader].id);
-        let told = self
-            .ask(via, &["topic", "describe", TOPIC, "--json"])
-            .output()
-            .expect("it runs");
+        let address = self.mixed.address(via);
+        let told = milena(&["topic", "describe", TOPIC, "--json", "-b", &address]).feed("");
         let told: Value = serde_json::from_slice(&told.stdout).unwrap_or_default();
         let partition = &told[0]["partitions"][0];
         partition["leader"] == id
@@ -115,7 +77,7 @@ impl Pair {
 
     fn until_led(&self, via: usize, leader: usize, in_sync: usize) {
         let what = format!("broker {via} reports leader {leader} and {in_sync} in-sync replicas");
-        wait_for(&what, || self.is_led(via, leader, in_sync).then_some(()));
+        wait_until(&what, || self.is_led(via, leader, in_sync));
     }
 
     /// Makes the broker at `index` the preferred replica, and waits until it leads.
@@ -124,96 +86,42 @@ impl Pair {
         let ids = [index, other]
             .map(|place| self.mixed.cluster.members[place].id.to_string())
             .join(",");
-        let moved = self
-            .ask(OURS, &["topic", "reassign", TOPIC, "--to", &ids, "--wait"])
-            .output();
-        let moved = moved.expect("it runs");
-        assert!(moved.status.success(), "{moved:?}");
+        self.succeed(&["topic", "reassign", TOPIC, "--to", &ids, "--wait"], "");
 
         // a Java process that has just started may lose its session and leave the ISR for a while
-        wait_for("the first replica leads", || {
-            self.ask(OURS, &["topic", "elect", TOPIC])
-                .output()
-                .expect("it runs");
-            self.is_led(OURS, index, 2).then_some(())
+        wait_until("the first replica leads", || {
+            self.mixed.cluster.command(OURS, &["topic", "elect", TOPIC]);
+            self.is_led(OURS, index, 2)
         });
     }
 
     /// Writes more lines with librdkafka's idempotent producer and acks=all.
     fn write(&mut self, via: usize) {
-        let mut kcat = foreign("kcat", "kcat");
-        kcat.args(["-b", &self.mixed.address(via), "-P", "-t", TOPIC, "-p", "0"]);
-        kcat.args([
-            "-X",
-            "enable.idempotence=true",
-            "-X",
-            "message.timeout.ms=30000",
-        ]);
-
-        let mut kcat = kcat.stdin(Stdio::piped()).spawn().expect("kcat runs");
-        let mut input = kcat.stdin.take().expect("it is piped");
-        for number in self.written..self.written + 1_000 {
-            writeln!(input, "{number:06}").expect("kcat takes lines");
-        }
-
-        drop(input);
-        assert!(
-            kcat.wait().expect("kcat ends").success(),
-            "all lines were acknowledged"
-        );
+        kcat(&self.mixed.address(via), &["-P", "-t", TOPIC, "-p", "0"])
+            .args(["-Xenable.idempotence=true", "-Xmessage.timeout.ms=30000"])
+            .succeed_with(lines(self.written..self.written + 1_000));
         self.written += 1_000;
     }
 
     /// Checks that the broker at `via` returns all lines once and in order.
     fn check(&self, via: usize) {
-        let mut kcat = foreign("kcat", "kcat");
-        kcat.args([
-            "-b",
-            &self.mixed.address(via),
-            "-C",
-            "-t",
-            TOPIC,
-            "-p",
-            "0",
-            "-o",
-            "beginning",
-            "-e",
-            "-q",
-        ]);
-
-        let read = kcat.output().expect("kcat runs").stdout;
-        let expected: String = (0..self.written)
-            .map(|number| format!("{number:06}\n"))
-            .collect();
-        assert!(
-            read == expected.as_bytes(),
-            "{} bytes, not {}",
-            read.len(),
-            expected.len()
-        );
+        let read = ["-C", "-t", TOPIC, "-p", "0", "-o", "beginning", "-e", "-q"];
+        let found = kcat(&self.mixed.address(via), &read).succeed();
+        assert_eq!(found, lines(0..self.written));
     }
 
     fn until_equal(&self) {
-        wait_for("both brokers have the same bytes", || {
-            let held = [KAFKA, OURS].map(|index| log(&self.mixed.cluster.members[index].data));
-            (held[0] == held[1] && !held[0].is_empty()).then_some(())
+        let folder = format!("{TOPIC}-0");
+        wait_until("both brokers have the same bytes", || {
+            let held = [KAFKA, OURS]
+                .map(|index| log_bytes(&self.mixed.cluster.members[index].data.join(&folder)));
+            held[0] == held[1] && !held[0].is_empty()
         });
     }
 }
 
-/// The batches of the topic in a broker's directory.
-fn log(data: &Path) -> Vec<u8> {
-    let files = fs::read_dir(data.join(format!("{TOPIC}-0")))
-        .into_iter()
-        .flatten()
-        .flatten();
-    let mut files: Vec<_> = files.map(|entry| entry.path()).collect();
-    files.retain(|path| path.extension().is_some_and(|extension| extension == "log"));
-    files.sort();
-    files
-        .iter()
-        .flat_map(|path| fs::read(path).unwrap_or_default())
-        .collect()
+fn lines(numbers: std::ops::Range<usize>) -> String {
+    numbers.map(|number| format!("{number:06}\n")).collect()
 }
 
 fn each_broker_follows_leads_and_returns_leadership(name: &str, our_controller: bool) {
@@ -285,9 +193,9 @@ fn a_compacted_topic_with_settings_of_earlier_releases_keeps_its_records() {
     let data = &pair.mixed.cluster.members[CONTROLLER].data;
     store(data, "compacted", &[("message.format.version", "3.0-IV1")]);
     pair.mixed.run(CONTROLLER);
-    wait_for("our broker has got the stored setting", || {
+    wait_until("our broker has got the stored setting", || {
         let shown = pair.succeed(&["topic", "settings", "compacted"], "");
-        shown.contains("message.format.version").then_some(())
+        shown.contains("message.format.version")
     });
 
     // leave both topics only on our broker, so that its retention applies
@@ -312,9 +220,7 @@ fn a_compacted_topic_with_settings_of_earlier_releases_keeps_its_records() {
     // when the second record is deleted, retention has checked every log
     for _ in 0..2 {
         pair.succeed(&["produce", "inherits"], "soon gone\n");
-        wait_for("retention deletes", || {
-            read("inherits").is_empty().then_some(())
-        });
+        wait_until("retention deletes", || read("inherits").is_empty());
     }
     assert_eq!(read("compacted"), lines);
     pair.mixed.cluster.stop_all();

@@ -5,9 +5,7 @@
 //! it is not part of the default tests: `cargo xtask qualify siege`, or
 //! `cargo test -p milena --test beside_kafka siege::`.
 
-use std::fs;
 use std::io::{BufRead, BufReader, Write};
-use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -16,11 +14,11 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::support::cluster::{random_id, wait_for};
-use crate::support::foreign;
+use crate::support::cluster::wait_for;
 use crate::support::kafka::{self, script};
 use crate::support::mixed::Mixed;
 use crate::support::namespaces::Namespaces;
+use crate::support::{kcat, log_bytes, wait_until};
 
 const TOPIC: &str = "besieged";
 /// Each partition has its own producer and consumer, alternating between librdkafka and Java.
@@ -54,8 +52,7 @@ impl Writer {
     fn start(bootstrap: &str, partition: usize, ends: &Arc<AtomicBool>) -> Writer {
         let at = partition.to_string();
         let mut command = if partition.is_multiple_of(2) {
-            let mut kcat = foreign("kcat", "kcat");
-            kcat.args(["-b", bootstrap, "-E", "-P", "-t", TOPIC, "-p", &at]);
+            let mut kcat = kcat(bootstrap, &["-E", "-P", "-t", TOPIC, "-p", &at]);
             kcat.args([
                 "-X",
                 "enable.idempotence=true",
@@ -125,19 +122,8 @@ impl Reader {
             return Reader::read(bootstrap, partition, i32::MAX as usize);
         }
 
-        let mut kcat = foreign("kcat", "kcat");
-        kcat.args([
-            "-b",
-            bootstrap,
-            "-E",
-            "-C",
-            "-t",
-            TOPIC,
-            "-p",
-            &partition.to_string(),
-            "-o",
-            "beginning",
-        ]);
+        let mut kcat = kcat(bootstrap, &["-E", "-C", "-t", TOPIC, "-o", "beginning"]);
+        kcat.args(["-p", &partition.to_string()]);
 
         // this consumer does not end by itself; the test kills it when it has read everything
         kcat.args(["-q", "-u"]);
@@ -159,8 +145,8 @@ impl Reader {
     }
 
     fn until_seen(&self, count: usize) {
-        wait_for("a consumer has read that many records", || {
-            (self.seen.load(Ordering::Relaxed) >= count).then_some(())
+        wait_until("a consumer has read that many records", || {
+            self.seen.load(Ordering::Relaxed) >= count
         });
     }
 
@@ -187,32 +173,12 @@ impl Siege {
             &["broker,controller"; 3],
             "min.insync.replicas=2",
         );
-        let voters = mixed.cluster.initial_controllers();
-        mixed.cluster.format_all(&[
-            "--cluster-id",
-            &random_id(),
-            "--initial-controllers",
-            &voters,
-        ]);
-        mixed.cluster.start(&[0, 1, 2]);
+        mixed.cluster.start_as_voters();
 
-        let siege = Siege { mixed };
-        wait_for("a topic on all three", || {
-            let create = [
-                "topic",
-                "create",
-                TOPIC,
-                "-p",
-                &PARTITIONS.to_string(),
-                "-r",
-                "3",
-            ];
-            let created = siege.mixed.cluster.command(0, &create);
-            let said = String::from_utf8_lossy(&created.stderr).into_owned();
-            (created.status.success() || said.contains("already exists")).then_some(())
-        });
-
-        siege
+        let partitions = PARTITIONS.to_string();
+        let create = ["topic", "create", TOPIC, "-p", &partitions, "-r", "3"];
+        mixed.cluster.insist(0, &create, "already exists");
+        Siege { mixed }
     }
 
     fn bootstrap(&self) -> String {
@@ -295,31 +261,37 @@ impl Siege {
         let follower = (leader + 1 + round % 2) % 3;
 
         match round % (self.rounds() / TIMES) {
-            0 => (self.kill(&[leader]), "a leader was killed").1,
-            1 => (self.kill(&[controller]), "the active controller was killed").1,
-            2 => (self.kill(&[follower]), "a follower was killed").1,
-            3 => (self.freeze(leader), "a leader was frozen").1,
-            4 => (self.freeze(controller), "the active controller was frozen").1,
+            0 => {
+                self.kill(&[leader]);
+                "a leader was killed"
+            }
+            1 => {
+                self.kill(&[controller]);
+                "the active controller was killed"
+            }
+            2 => {
+                self.kill(&[follower]);
+                "a follower was killed"
+            }
+            3 => {
+                self.freeze(leader);
+                "a leader was frozen"
+            }
+            4 => {
+                self.freeze(controller);
+                "the active controller was frozen"
+            }
             5 => {
-                (
-                    self.kill(&[leader, follower]),
-                    "a leader and a follower were killed at once",
-                )
-                    .1
+                self.kill(&[leader, follower]);
+                "a leader and a follower were killed at once"
             }
             7 => {
-                (
-                    self.cut_off(leader, false),
-                    "a leader was cut off from the others",
-                )
-                    .1
+                self.cut_off(leader, false);
+                "a leader was cut off from the others"
             }
             8 => {
-                (
-                    self.cut_off(controller, true),
-                    "the active controller received nothing",
-                )
-                    .1
+                self.cut_off(controller, true);
+                "the active controller received nothing"
             }
             _ => {
                 for place in 0..3 {
@@ -334,21 +306,8 @@ impl Siege {
 
     /// The batches of a partition in a node's directory.
     fn log(&self, place: usize, partition: usize) -> Vec<u8> {
-        let directory = self.mixed.cluster.members[place]
-            .data
-            .join(format!("{TOPIC}-{partition}"));
-        let files = fs::read_dir(directory)
-            .into_iter()
-            .flatten()
-            .flatten()
-            .map(|entry| entry.path());
-        let is_log = |path: &Path| path.extension().is_some_and(|extension| extension == "log");
-        let mut files: Vec<_> = files.filter(|path| is_log(path)).collect();
-        files.sort();
-        files
-            .iter()
-            .flat_map(|path| fs::read(path).unwrap_or_default())
-            .collect()
+        let data = &self.mixed.cluster.members[place].data;
+        log_bytes(&data.join(format!("{TOPIC}-{partition}")))
     }
 }
 
@@ -404,10 +363,9 @@ fn each_record_is_read_once_and_in_order_despite_all_failures() {
     }
 
     for partition in 0..PARTITIONS {
-        wait_for("all replicas have the same bytes", || {
+        wait_until("all replicas have the same bytes", || {
             let first = siege.log(0, partition);
-            (!first.is_empty() && (1..3).all(|place| siege.log(place, partition) == first))
-                .then_some(())
+            !first.is_empty() && (1..3).all(|place| siege.log(place, partition) == first)
         });
     }
 

@@ -4,17 +4,16 @@
 //! `cargo xtask qualify kafka-takeover`, or `cargo test -p milena --test beside_kafka takeover::`.
 
 use std::fs;
-use std::io::Write;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-use crate::support::cluster::{random_id, wait_for};
+use crate::support::cluster::random_id;
 use crate::support::journal::{
     freeze_with_entry, has_marker, is_in_segment, oldest_entry, remove_guards, segment_of, thaw,
 };
 use crate::support::kafka::tool;
 use crate::support::metadata_log::store;
 use crate::support::mixed::Mixed;
-use crate::support::{book, milena};
+use crate::support::{Run, assert_contains, book, entries, kcat, milena, stdout, wait_until};
 
 struct Node {
     mixed: Mixed,
@@ -30,72 +29,34 @@ impl Node {
     }
 
     fn send(&self, arguments: &[&str], text: &str) {
-        let mut kcat = self.kcat(&["-P", "-X", "acks=all"]);
-        let mut kcat = kcat
+        self.kcat(&["-P", "-X", "acks=all"])
             .args(arguments)
-            .stdin(Stdio::piped())
-            .spawn()
-            .expect("kcat runs");
-        kcat.stdin
-            .take()
-            .expect("piped")
-            .write_all(text.as_bytes())
-            .expect("kcat reads");
-        assert!(
-            kcat.wait().expect("it ends").success(),
-            "all lines are acknowledged"
-        );
+            .succeed_with(text);
     }
 
     /// The records of a topic with one partition, each with its key.
     fn pairs(&self, topic: &str) -> String {
-        let output = self
-            .kcat(&["-C", "-e", "-q", "-K:", "-t", topic])
-            .output()
-            .expect("kcat runs");
-        assert!(
-            output.status.success(),
-            "{}",
-            String::from_utf8_lossy(&output.stderr)
-        );
-        String::from_utf8(output.stdout).expect("UTF-8")
+        self.kcat(&["-C", "-e", "-q", "-K:", "-t", topic]).succeed()
     }
 
     /// All records of a topic with one partition.
     fn read(&self, topic: &str) -> Vec<u32> {
-        let output = self
-            .kcat(&["-C", "-e", "-q", "-t", topic])
-            .output()
-            .expect("kcat runs");
-        assert!(
-            output.status.success(),
-            "{}",
-            String::from_utf8_lossy(&output.stderr)
-        );
-
-        let text = String::from_utf8(output.stdout).expect("UTF-8");
+        let text = self.kcat(&["-C", "-e", "-q", "-t", topic]).succeed();
         text.lines()
             .map(|line| line.parse().expect("only numbers were written"))
             .collect()
     }
 
     fn kcat(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new("kcat");
-        command.args(["-b", &self.mixed.address(0)]).args(arguments);
-        command
+        kcat(&self.mixed.address(0), arguments)
     }
 
     /// Starts Kafka on the directory, and waits until it leads `topic`.
     fn hand_to_kafka(&mut self, topic: &str) {
         self.mixed.run(0);
-        wait_for("Kafka serves the topic", || {
-            let listed = self
-                .kcat(&["-L", "-m", "2", "-t", topic])
-                .output()
-                .expect("kcat runs");
-            String::from_utf8_lossy(&listed.stdout)
-                .contains("leader 1")
-                .then_some(())
+        wait_until("Kafka serves the topic", || {
+            let listed = self.kcat(&["-L", "-m", "2", "-t", topic]).feed("");
+            stdout(&listed).contains("leader 1")
         });
     }
 }
@@ -129,7 +90,7 @@ fn a_node_moves_from_us_to_kafka_and_back_with_all_its_data() {
             "ours",
         ],
     );
-    assert!(described.contains("retention.ms=-1"), "{described}");
+    assert_contains(&described, "retention.ms=-1");
     tool(
         "kafka-topics",
         &[
@@ -150,10 +111,9 @@ fn a_node_moves_from_us_to_kafka_and_back_with_all_its_data() {
     assert_eq!(node.read("theirs"), (0..50).collect::<Vec<_>>());
     // kill both without a clean shutdown
     node.mixed.cluster.kill(0);
-    let completed = milena(&["cluster", "recover", "segments", "--config"])
+    milena(&["cluster", "recover", "segments", "--config"])
         .arg(&node.mixed.cluster.members[0].config)
-        .status();
-    assert!(completed.expect("the built binary runs").success());
+        .succeed();
     node.hand_to_kafka("theirs");
     node.write("theirs", 50..60);
     node.mixed.kill(0);
@@ -236,17 +196,16 @@ fn let_kafka_rewrite_journaled_bytes(ending: Ending) {
     assert!(!has_marker(&data, &entry));
 
     // Kafka's first append rolls our segment, and its cleaner writes a new one of the same name.
-    let alter = milena(&["topic", "alter", TOPIC, "--set", "segment.ms=1"])
+    milena(&["topic", "alter", TOPIC, "--set", "segment.ms=1"])
         .args(["-b", &node.mixed.address(0)])
-        .status();
-    assert!(alter.expect("the built binary runs").success());
+        .succeed();
     let mut expected = ours.pop().expect("something was written");
-    wait_for("Kafka compacts our segment", || {
+    wait_until("Kafka compacts our segment", || {
         let line = lines.next().expect("the book is long");
         let record = format!("theirs-{}:{line}\n", expected.lines().count());
         node.send(&["-t", TOPIC, "-K:"], &record);
         expected.push_str(&record);
-        (node.pairs(TOPIC) == expected).then_some(())
+        node.pairs(TOPIC) == expected
     });
 
     // After a clean stop, Kafka's recovery point alone would keep a replay away.
@@ -290,9 +249,7 @@ fn kafka_refuses_an_unreplayed_journal_and_forcing_it_destroys_no_record() {
 
     let journaled = write_and_lose_power(&mut node);
     node.mixed.run(0);
-    wait_for("Kafka refuses the directory", || {
-        node.mixed.has_ended(0).then_some(())
-    });
+    wait_until("Kafka refuses the directory", || node.mixed.has_ended(0));
     node.mixed.cluster.start(&[0]);
     assert_eq!(node.read(TOPIC), Vec::from_iter(0..journaled.end));
 
@@ -308,8 +265,7 @@ fn kafka_refuses_an_unreplayed_journal_and_forcing_it_destroys_no_record() {
     );
     node.mixed.cluster.stop(0);
 
-    let files = fs::read_dir(data.join("busy-0")).unwrap();
-    let mut paths = files.map(|file| file.unwrap().path());
+    let mut paths = entries(data.join("busy-0")).into_iter();
     let kept = paths.find(|path| path.to_string_lossy().ends_with(".aside"));
     let segment = data.join("0.log");
     fs::copy(kept.expect("the records are kept"), &segment).unwrap();
@@ -334,13 +290,8 @@ fn a_compacted_topic_with_settings_of_earlier_releases_keeps_its_records() {
     let mut node = Node { mixed };
     node.mixed.run(0);
     let server = node.mixed.address(0);
-    wait_for("Kafka answers", || {
-        node.kcat(&["-L", "-m", "2"])
-            .output()
-            .expect("kcat runs")
-            .status
-            .success()
-            .then_some(())
+    wait_until("Kafka answers", || {
+        node.kcat(&["-L", "-m", "2"]).feed("").status.success()
     });
     let create = ["--bootstrap-server", &server, "--create", "--topic"];
     let settings = [
@@ -369,9 +320,7 @@ fn a_compacted_topic_with_settings_of_earlier_releases_keeps_its_records() {
     // when the second record is deleted, retention has checked every log
     for number in 0..2 {
         node.write("inherits", number..number + 1);
-        wait_for("retention deletes", || {
-            node.read("inherits").is_empty().then_some(())
-        });
+        wait_until("retention deletes", || node.read("inherits").is_empty());
     }
     assert_eq!(node.pairs("compacted"), lines);
     // Kafka's tools can list the stored setting, change others, and delete it
@@ -385,10 +334,7 @@ fn a_compacted_topic_with_settings_of_earlier_releases_keeps_its_records() {
     ];
     let configs = |more: &[&str]| tool("kafka-configs", &[of.as_slice(), more].concat());
     let shown = configs(&["--describe"]);
-    assert!(
-        shown.contains("message.format.version=null sensitive=true"),
-        "{shown}"
-    );
+    assert_contains(&shown, "message.format.version=null sensitive=true");
     configs(&["--alter", "--add-config", "max.message.bytes=5000"]);
     configs(&[
         "--alter",

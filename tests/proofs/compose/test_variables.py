@@ -3,9 +3,9 @@
 Each container is simulated by a network namespace with its own host name and /etc/hosts. Another namespace is the Docker host,
 which forwards the published ports. Needs root, iproute2, util-linux and kcat.
 """
-import asyncio
 import json
 import os
+import socket
 import subprocess
 import sys
 
@@ -13,6 +13,8 @@ import pytest
 from harness import programs
 from harness.lab import Process
 from harness.waiting import until_equal
+
+from proofs.dist.engine import forward
 
 HOST = "milena-compose-host"
 TIMEOUT_SECONDS = 60
@@ -142,30 +144,6 @@ def check(containers):
     until_equal("the host reads", lambda: sorted(kcat(HOST, "/etc/hosts", *read, f"localhost:{first.published}").stdout.splitlines()), wanted)
 
 
-async def forward(pairs):
-    """Forwards the published ports, each given as LISTEN=ADDRESS:PORT."""
-    async def copy(reader, writer):
-        while data := await reader.read(65536):
-            writer.write(data)
-            await writer.drain()
-        writer.close()
-
-    def handler(address, port):
-        async def handle(reader, writer):
-            try:
-                there = await asyncio.open_connection(address, port)
-            except OSError:
-                return writer.close()
-            await asyncio.gather(copy(reader, there[1]), copy(there[0], writer), return_exceptions=True)
-        return handle
-
-    for pair in pairs:
-        listen, target = pair.split("=")
-        address, port = target.split(":")
-        await asyncio.start_server(handler(address, int(port)), "127.0.0.1", int(listen))
-    await asyncio.Event().wait()
-
-
 def clean(containers):
     for namespace in [HOST, *(container.namespace for container in containers)]:
         subprocess.run(["ip", "netns", "delete", namespace], stderr=subprocess.DEVNULL)
@@ -175,12 +153,13 @@ def clean(containers):
 def test_both_listeners_serve(lab, containers):
     lab.callback(clean, containers)
     connect(containers)
-    ports = [f"{one.published}={one.address}:9092" for one in containers]
-    Process(lab, "forward", within(HOST, sys.executable, os.path.abspath(__file__), *ports))
     for container in containers:
+        publish = within(HOST, sys.executable, "-Bm", __name__, str(container.published), container.address)
+        Process(lab, f"port-{container.published}", publish, cwd=programs.ROOT / "tests")
         start(container, containers, lab)
     check(containers)
 
 
 if __name__ == "__main__":
-    asyncio.run(forward(sys.argv[1:]))
+    # publishes the port 9092 of a container
+    forward(socket.create_server(("127.0.0.1", int(sys.argv[1]))), sys.argv[2], 9092)

@@ -94,10 +94,9 @@ def problems(config: Config) -> str:
     return " ".join(error for entry in answer["configs"] for error in entry["value"]["errors"])
 
 
-def validation() -> None:
+def test_validation() -> None:
     postgres.sql("CREATE ROLE reader LOGIN PASSWORD 'right'")
     wrong = {"connection_user": "reader", "connection_password": "wrong"}
-    # For an unknown user, MySQL asks for a login method at random.
     sql(mysql, "CREATE USER reader IDENTIFIED BY 'another'")
     for server in (postgres, mysql):
         sql(server, "CREATE TABLE loose (id int)")
@@ -106,6 +105,8 @@ def validation() -> None:
     for config, words in [
         (source(postgres, "bulk", "v", **wrong), "password authentication failed"),
         (source(mysql, "bulk", "v", **wrong), "Access denied"),
+        # For an unknown user, MySQL asks for a login method at random.
+        *[(source(mysql, "bulk", "v", connection_user=f"unknown{number}"), "Access denied") for number in range(8)],
         (source(postgres, "bulk", "v", table_whitelist="absent"), 'relation "absent" does not exist'),
         (source(mysql, "bulk", "v", table_whitelist="absent"), "Table 'test.absent' doesn't exist"),
         (source(postgres, "bulk", "v", query="SELEC 1"), "syntax error"),
@@ -117,7 +118,7 @@ def validation() -> None:
         expect(f"{words!r} in {found!r}", words in found, True)
 
 
-def modes() -> None:
+def test_modes() -> None:
     """Updates, a query with its own condition, a table that appears later, and a time zone."""
     for server, prefix, serial, instant in [(postgres, "pm-", "serial", "timestamp"), (mysql, "mm-", "int AUTO_INCREMENT", "datetime(6)")]:
         table = f"(id {serial} PRIMARY KEY, n int, at {instant} NOT NULL)"
@@ -141,7 +142,7 @@ def modes() -> None:
         stop(prefix + "both", prefix + "query", prefix + "aiven")
 
 
-def start_at_present() -> None:
+def test_start_at_present() -> None:
     """The server is five hours behind UTC. A row that is written while the connector is stopped still counts as new."""
     sql(mysql, """SET GLOBAL time_zone = '-05:00'; CREATE TABLE late (n int, at datetime NOT NULL DEFAULT CURRENT_TIMESTAMP);
         INSERT INTO late VALUES (1, '2020-01-01')""")
@@ -162,7 +163,7 @@ def encoded(data: bytes) -> str:
     return base64.b64encode(data).decode()
 
 
-def types() -> None:
+def test_types() -> None:
     """Each case has a type, a literal, and the value in JSON. The rows of MySQL then go back into tables."""
     common: list[tuple[str, str, Any]] = [
         ("smallint", "-3", -3), ("bigint", "9007199254740993", 9007199254740993), ("double precision", "0.1", 0.1),
@@ -203,7 +204,7 @@ def types() -> None:
     stop("same", "created")
 
 
-def sink_modes() -> None:
+def test_sink_modes() -> None:
     odd = "'); DROP TABLE t; -- \\"
     produce("keyed", [{"id": "a", "n": 1}, {"id": "A", "n": 2}, {"id": odd, "n": 3}, {"id": "a", "n": 4, "x`?": odd}, {"id": odd}])
     worker.put("keyed", sink("keyed", pk_mode="record_key", delete_enabled="true", auto_create="true", auto_evolve="true"))
@@ -224,7 +225,7 @@ def sink_modes() -> None:
     stop("keyed", "changes")
 
 
-def server_defaults() -> None:
+def test_server_defaults() -> None:
     """A key of 0 is not replaced by a new number, and the server's limits on results and time cut nothing."""
     sql(mysql, "CREATE TABLE zero (id int AUTO_INCREMENT PRIMARY KEY, n int)")
     produce("zero", [{"id": 0, "n": 1}, {"id": 0, "n": 2}, {"id": 5, "n": 3}])
@@ -243,7 +244,7 @@ def server_defaults() -> None:
     stop("zero", "limited", "slow")
 
 
-def frozen_sink() -> None:
+def test_frozen_sink() -> None:
     """A task is frozen inside its transaction. The next owner ends that session, and its rows stay."""
     sql(mysql, "CREATE TABLE frozen (id int PRIMARY KEY, n int)")
     produce("frozen", [{"id": 1, "n": 1}])
@@ -279,7 +280,7 @@ def kill_during(what: str, count: Callable[[], int], server: Any) -> None:
         print(f"{what}: killed {type(victim).__name__} at {reached} rows", flush=True)
 
 
-def kills() -> None:
+def test_kills() -> None:
     """Rows go from Postgres to MySQL, and from there to a second topic. Up to 1,500 share a timestamp."""
     postgres.sql(f"""CREATE TABLE big (id int PRIMARY KEY, at timestamptz NOT NULL, note text); CREATE INDEX ON big (at);
         INSERT INTO big SELECT n, to_timestamp(n * 7 % {ROWS} / 1500), md5(n::text) FROM generate_series(1, {ROWS}) n""")
@@ -379,7 +380,6 @@ class Database(MySql):
         return [*super().client(), f"--user={self.user}"]
 
 
-CHECKS = [validation, modes, start_at_present, types, sink_modes, server_defaults, frozen_sink, kills]
 SETTINGS = {"exactly_once_source_support": "enabled", "session_timeout_ms": 6000, "heartbeat_interval_ms": 1000, "consumer_session_timeout_ms": 6000}
 
 
@@ -402,11 +402,6 @@ def shared_servers(shared_lab: Lab) -> None:
     broker = Broker(stack)
     worker = Worker(broker, **SETTINGS)
     until("the worker starts", lambda: worker.call("GET", "/connectors")[0] == 200)
-
-
-@pytest.mark.parametrize("check", CHECKS)
-def test_check(check: Callable[[], None]) -> None:
-    check()
 
 
 @pytest.mark.manual

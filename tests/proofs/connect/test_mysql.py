@@ -361,7 +361,9 @@ def kill_during_load(setup: Setup, total: int) -> None:
         until("rows arrive", lambda goal=goal: worker.check("bank") and broker.end_offset(topic) > goal, pause=0.05)
         victim.kill()
         stored = broker.read("connect-offset") if victim is not broker else []
-        within_transaction += bool(stored) and "delivered" in stored[-1]["value"]
+        # Tombstones remove earlier definitions of the tables.
+        offsets = [record["value"] for record in stored if record["value"]]
+        within_transaction += bool(offsets) and "delivered" in offsets[-1]
         victim.start()
 
     allowed[0] = total

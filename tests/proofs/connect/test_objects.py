@@ -11,7 +11,7 @@ import json
 import signal
 import time
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from typing import Any
 
 import pytest
@@ -112,7 +112,7 @@ def wait_for(name: str, count: int) -> None:
     until(f"{name} commits {count} records", lambda: worker.check(name) and committed(name) >= count, pause=0.2)
 
 
-def validation() -> None:
+def test_validation() -> None:
     """Validation gives the store's words, and a task waits for its bucket."""
 
     def errors(*further: Config) -> str:
@@ -141,7 +141,7 @@ def validation() -> None:
     stop("waits")
 
 
-def types() -> None:
+def test_types() -> None:
     """Other libraries read each type back from Avro and Parquet, with each codec."""
     logical = "org.apache.kafka.connect.data."
     point = {**struct(x={"type": "int32", "optional": True}), "name": "Point", "optional": True}
@@ -181,7 +181,7 @@ def types() -> None:
     stop(*choices)
 
 
-def odd_records() -> None:
+def test_odd_records() -> None:
     """Values stay data in keys, refused records go to the dead letters, and a large object is written in parts."""
     kinds = ["../../up", "a b+c&d?e#f", "%2F", "é\t", "", "x" * 300]
     produce("odd", [{"id": number, "kind": kind} for number, kind in enumerate(kinds)])
@@ -202,7 +202,7 @@ def odd_records() -> None:
     stop("odd", "large")
 
 
-def late_write() -> None:
+def test_late_write() -> None:
     """The write of a killed worker arrives after its successor has gone on."""
     relay = Relay(stack, minio)
     relay.delays = True
@@ -223,7 +223,7 @@ def late_write() -> None:
     stop("late")
 
 
-def kills() -> None:
+def test_kills() -> None:
     """200,000 records go to three buckets while the store, the workers and the broker are killed or frozen."""
     rounds = 10
     per_round = 20_000
@@ -316,9 +316,6 @@ def new_worker() -> Worker:
     return Worker(broker, session_timeout_ms=6000, heartbeat_interval_ms=1000)
 
 
-CHECKS = [validation, types, odd_records, late_write, kills]
-
-
 minio: Minio
 broker: Broker
 worker: Worker
@@ -333,11 +330,6 @@ def shared_servers(shared_lab: Lab) -> None:
     broker = Broker(stack, f"--set=num.partitions={PARTITIONS}")
     worker = new_worker()
     until("the worker starts", lambda: worker.call("GET", "/connectors")[0] == 200)
-
-
-@pytest.mark.parametrize("check", CHECKS)
-def test_check(check: Callable[[], None]) -> None:
-    check()
 
 
 @pytest.mark.manual

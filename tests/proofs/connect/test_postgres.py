@@ -6,7 +6,6 @@ import shutil
 import signal
 import subprocess
 import time
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -46,7 +45,7 @@ def reports(name, config, text):
     stop(name)
 
 
-def logins():
+def test_logins():
     for user, method in (("md5", "md5"), ("plain", "md5"), ("scram", "scram-sha-256")):
         postgres.sql(f"SET password_encryption = '{method}'; CREATE ROLE {user} SUPERUSER LOGIN PASSWORD 'hünter 2'")
         config = {**database(user), "database.user": user, "database.password": "hünter 2"}
@@ -69,7 +68,7 @@ def certificates(folder):
         shutil.chown(f"{folder}/server.key", "nobody")
 
 
-def encryption():
+def test_encryption():
     """Each sslmode against a server that wants TLS of one user, a certificate of another, and no TLS of a third."""
     reports("unencrypted", {**postgres.source("unencrypted"), "database.sslmode": "require"}, "does not offer it")
     folder = stack.folder
@@ -111,7 +110,7 @@ def encryption():
     stop("kept")
 
 
-def quiet_slot():
+def test_quiet_slot():
     """Other tables and other databases write, and the captured table does not."""
     worker.put("quiet", {**database("quiet"), "table.include.list": "public.t", "status.update.interval.ms": "1000"})
     until("it streams", lambda: postgres.is_streaming("quiet"))
@@ -136,7 +135,7 @@ def quiet_slot():
     stop("quiet")
 
 
-def snapshot_modes():
+def test_snapshot_modes():
     cases = {"initial": "r1 c2 c3", "always": "r1 c2 r1 r2 r3 c3", "no_data": "c2 c3", "when_needed": "r1 c2 r1 r2 r3"}
     for name, expected in cases.items():
         config = {**database(name), "snapshot.mode": name, "publication.autocreate.mode": "filtered"}
@@ -158,7 +157,7 @@ def snapshot_modes():
     stop("once")
 
 
-def snapshot_under_load():
+def test_snapshot_under_load():
     """Rows that are inserted while the connector starts appear once: in the snapshot or in the stream. The second slot exists before."""
     for name in ("busy", "reused"):
         config = database(name, "CREATE TABLE t (id serial PRIMARY KEY); CREATE PUBLICATION dbz_publication FOR ALL TABLES")
@@ -173,7 +172,7 @@ def snapshot_under_load():
         stop(name)
 
 
-def interrupted_snapshot():
+def test_interrupted_snapshot():
     """A row that the first attempt has delivered is deleted before the second. The second finds a table rewritten."""
     tables = "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 20000); CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1)"
     small = {"max.batch.size": "10", "value.converter": JSON, "value.converter.schemas.enable": "false"}
@@ -192,7 +191,7 @@ def interrupted_snapshot():
     stop("again")
 
 
-def old_changes():
+def test_old_changes():
     """The catalog has changed again before the connector reads the changes."""
     config = {**database("late", "CREATE TABLE t (id int PRIMARY KEY, a text); CREATE PUBLICATION dbz_publication FOR ALL TABLES"), "snapshot.mode": "no_data"}
     postgres.sql("""SELECT pg_create_logical_replication_slot('late', 'pgoutput'); INSERT INTO t VALUES (1, NULL); UPDATE t SET a = 'x';
@@ -203,7 +202,7 @@ def old_changes():
     stop("late")
 
 
-def replica_identities():
+def test_replica_identities():
     tables = "CREATE TABLE t (id int PRIMARY KEY, n int); CREATE TABLE u (n int NOT NULL); CREATE UNIQUE INDEX by_n ON u (n); INSERT INTO t VALUES (1, 5)"
     worker.put("whole", {**database("whole", tables), "replica.identity.autoset.values": "public.t:FULL, .*u:INDEX by_n"})
     until("it streams", lambda: worker.check("whole") and postgres.is_streaming("whole"))
@@ -213,7 +212,7 @@ def replica_identities():
     stop("whole")
 
 
-def unchanged_values():
+def test_unchanged_values():
     """Large values survive an update of another column and of the key: in a mirror, and behind transforms and another placeholder."""
     many = lambda item: f"(SELECT array_agg({item}) FROM generate_series(1, 3000) n)"
     values = {"text": changes.LONG, "numeric": "repeat('123', 3000)::numeric", "varbit": "repeat('10', 15000)::varbit", "float8[]": many("n / 7.0"),
@@ -244,7 +243,7 @@ def unchanged_values():
         stop(name)
 
 
-def row_security():
+def test_row_security():
     config = database("hidden")
     postgres.sql("""CREATE ROLE reader LOGIN REPLICATION PASSWORD 'hunter'; GRANT SELECT ON t TO reader;
         CREATE PUBLICATION dbz_publication FOR ALL TABLES; ALTER TABLE t ENABLE ROW LEVEL SECURITY""", "hidden")
@@ -260,7 +259,7 @@ def row_security():
     stop("hidden")
 
 
-def partitioned_tables():
+def test_partitioned_tables():
     """The first partition appears while the task runs. The cure in the message works."""
     config = {**database("parts", "CREATE TABLE t (id int PRIMARY KEY) PARTITION BY RANGE (id)"), "table.include.list": "public.t"}
     worker.put("parts", config)
@@ -294,17 +293,17 @@ def loses_changes(name, sql, reason):
     stop(name)
 
 
-def advanced_slot():
+def test_advanced_slot():
     loses_changes("passed", "SELECT pg_replication_slot_advance('passed', pg_current_wal_lsn())", "advanced beyond the stored offset")
 
 
-def invalidated_slot():
+def test_invalidated_slot():
     limit = lambda size: f"ALTER SYSTEM SET max_slot_wal_keep_size = {size}; SELECT pg_reload_conf(); SELECT pg_sleep(0.5);"
     wait = "SELECT pg_switch_wal(); CREATE TABLE noise (); DROP TABLE noise; CHECKPOINT;" * 4
     loses_changes("lost", limit(0) + wait + limit(-1), "invalidated by Postgres")
 
 
-def source_errors():
+def test_source_errors():
     config = database("errors")
     postgres.sql("SELECT pg_create_logical_replication_slot('other', 'test_decoding')", "errors")
     reports("plugin", {**config, "slot.name": "other"}, "uses the plugin test_decoding")
@@ -315,7 +314,7 @@ def source_errors():
         expect(f"the answer to {key}", (status, key in body["message"]), (400, True))
 
 
-def types_round_trip():
+def test_types_round_trip():
     """Into a created table and into an existing one, for the types that events hold completely."""
     lossy = ("money", "bit(1)", "varbit", "timetz", "interval", "line", "lseg", "box", "path", "polygon", "circle", "hstore", "numeric", "\"char\"")
     unknown = ("int4multirange", "tsquery", "pg_lsn", "pg_snapshot", "jsonpath", "regclass", "xid", "tid", "pair", "positive[]", "xml[]", "point[]")
@@ -337,7 +336,7 @@ def types_round_trip():
     stop("typed")
 
 
-def truncation():
+def test_truncation():
     worker.put("emptied", {**database("emptied"), "skipped.operations": "none"})
     database("mirror", "")
     worker.put("mirror", {**postgres.sink("mirror", "emptied.public.t"), "truncate.enabled": "true"})
@@ -359,7 +358,7 @@ def produce(topic, pairs):
     expect("kcat", broker.kcat("-PZ", "-K", "\t", "-t", topic, input=lines.encode()).returncode, 0)
 
 
-def sink_modes():
+def test_sink_modes():
     database("target", "CREATE TABLE checked (id int PRIMARY KEY, n int CHECK (n > 0)); CREATE TABLE known (id int PRIMARY KEY, n int); INSERT INTO known VALUES (1, 0)")
     base = {"connector.class": CONFLUENT, "connection.url": f"jdbc:postgresql://127.0.0.1:{postgres.port}/target?user=postgres", "value.converter": JSON}
     keyed, creating = {"pk.mode": "record_key", "insert.mode": "upsert"}, {"auto.create": "true", "auto.evolve": "true"}
@@ -415,12 +414,12 @@ def freeze_and_replace(name, config, old_records):
     present.kill()
 
 
-def frozen_before_writing():
+def test_frozen_before_writing():
     database("before", "CREATE TABLE before (id int PRIMARY KEY, n int)")
     freeze_and_replace("before", confluent_sink("before", auto_evolve="true"), [(1, {"n": 1, "added": 1})])
 
 
-def frozen_while_writing():
+def test_frozen_while_writing():
     """The user may only change rows. The refused record makes the former task write the others one by one."""
     database("during", """CREATE TABLE during (id int PRIMARY KEY, n int CHECK (n > 0)); REVOKE CREATE ON SCHEMA public FROM PUBLIC;
         CREATE ROLE writer LOGIN PASSWORD 'hunter'; GRANT SELECT, INSERT, UPDATE ON during TO writer""")
@@ -428,14 +427,14 @@ def frozen_while_writing():
     freeze_and_replace("during", config, [(1, {"n": 1}), (1, {"n": -1}), (1, {"n": 2})])
 
 
-def frozen_before_committing():
+def test_frozen_before_committing():
     """The former task keeps its locks, so the next owner must end its session."""
     database("holding", "CREATE TABLE holding (id int PRIMARY KEY, n int); CREATE ROLE keeper LOGIN PASSWORD 'hunter'; GRANT ALL ON holding TO keeper")
     freeze_and_replace("holding", confluent_sink("holding", connection_user="keeper", connection_password="hunter"), [(1, {"n": 1})])
     expect("a session was ended", "terminating connection due to administrator command" in Path(postgres.log).read_text("utf-8"), True)
 
 
-def sinks_of_two_clusters():
+def test_sinks_of_two_clusters():
     """Group and topic have the same names in both. One sink waits for its table, and the other must not end its session."""
     database("regions", "CREATE TABLE regions (id int PRIMARY KEY, n int); CREATE TABLE west (LIKE regions INCLUDING ALL)")
     produce("regions", [(1, {"n": 1})])
@@ -459,7 +458,7 @@ def sinks_of_two_clusters():
     west.kill()
 
 
-def fence_allows_going_back():
+def test_fence_allows_going_back():
     """Offsets are reset; then connector and topic are created again; then the user may not take locks."""
     database("back", "CREATE TABLE back (id int PRIMARY KEY, n int)")
     has = lambda n: until(f"the row has {n}", lambda: worker.check("back") and postgres.sql("SELECT n FROM back", "back") == str(n))
@@ -489,7 +488,7 @@ def fence_allows_going_back():
     stop("back")
 
 
-def refusals_in_a_large_batch():
+def test_refusals_in_a_large_batch():
     database("sifted", "CREATE TABLE sifted (id int PRIMARY KEY, n int CHECK (n NOT IN (0, 49, 50, 299)))")
     produce("sifted", [(n % 100, {"n": n}) for n in range(300)])
     worker.put("sifted", confluent_sink("sifted", errors_tolerance="all", errors_deadletterqueue_topic_name="refused"))
@@ -499,7 +498,7 @@ def refusals_in_a_large_batch():
     stop("sifted")
 
 
-def assignment_casts():
+def test_assignment_casts():
     """Each column gets what Postgres assigns to it from the typed value that a JDBC driver sends."""
     double, single = {"type": "double"}, {"type": "float"}
     decimal = {"type": "bytes", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "2"}}
@@ -536,7 +535,7 @@ def assignment_casts():
     stop("casts")
 
 
-def recipe_keeps_nulls():
+def test_recipe_keeps_nulls():
     """The two configurations of "Copy a database" in the manual, with the addresses of this server."""
     manual = (Path(__file__).parents[3] / "docs" / "use" / "connect-postgres.md").read_text("utf-8")
     source, sink = (json.loads(block.split("```")[0])["config"] for block in manual.split("```json")[1:3])
@@ -553,7 +552,7 @@ def recipe_keeps_nulls():
     stop("shop_copy")
 
 
-def binary_outbox():
+def test_binary_outbox():
     table = "CREATE TABLE outbox (id int PRIMARY KEY, aggregatetype text, aggregateid text, payload bytea); INSERT INTO outbox VALUES (1, 'letter', '1', 'hello')"
     router = {"transforms": "o", "transforms.o.type": "io.debezium.transforms.outbox.EventRouter"}
     worker.put("outbox", {**database("outbox", table), **router, "value.converter": "io.debezium.converters.BinaryDataConverter"})
@@ -562,7 +561,7 @@ def binary_outbox():
     stop("outbox")
 
 
-def sink_validation():
+def test_sink_validation():
     database("tried", "CREATE ROLE tried LOGIN PASSWORD 'right'")
 
     def errors(**keys):
@@ -575,7 +574,7 @@ def sink_validation():
     expect(refusal, ("password authentication failed" in refusal, "hunter" in refusal), (True, False))
 
 
-def expanding_records():
+def test_expanding_records():
     """A record of 2 KB whose bit strings would take 800 MB as text is refused, and the next one is written."""
     database("bounded", "")
     bits = {"type": "bytes", "name": "io.debezium.data.Bits", "parameters": {"length": "80000000"}, "optional": True}
@@ -589,25 +588,9 @@ def expanding_records():
     stop("bounded")
 
 
-CHECKS = [
-    logins, encryption, quiet_slot, snapshot_modes, snapshot_under_load, interrupted_snapshot, old_changes, replica_identities, unchanged_values, row_security,
-    partitioned_tables, advanced_slot, invalidated_slot, source_errors, types_round_trip, truncation, sink_modes, expanding_records,
-]  # fmt: skip
-
-CHECKS += [
-    frozen_before_writing, frozen_while_writing, frozen_before_committing, fence_allows_going_back, assignment_casts, recipe_keeps_nulls, binary_outbox,
-    sink_validation, refusals_in_a_large_batch, sinks_of_two_clusters,
-]  # fmt: skip
-
-
 @pytest.fixture(scope="module", autouse=True)
 def shared_servers(shared_lab: Lab) -> None:
     global stack, postgres, broker, worker
     stack = shared_lab
     postgres, broker = Postgres(stack), Broker(stack)
     worker = Worker(broker)
-
-
-@pytest.mark.parametrize("check", CHECKS)
-def test_check(check: Callable[[], None]) -> None:
-    check()

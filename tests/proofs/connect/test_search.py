@@ -11,7 +11,7 @@ import ssl
 import subprocess
 import threading
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
@@ -175,7 +175,7 @@ def expect_words(text: str, words: str) -> None:
     expect(f"`{words}` in `{text}`", words in text, True)
 
 
-def validation() -> None:
+def test_validation() -> None:
     secure = {**sink("t"), **front}
     expect("a valid configuration", problems(secure), "")
     expect_words(problems({**secure, "connection.password": "wrong"}), "401 Unauthorized")
@@ -185,7 +185,7 @@ def validation() -> None:
     expect_words(problems({**secure, **missing}), "no such index [absent]")
 
 
-def late_requests() -> None:
+def test_late_requests() -> None:
     """A request that has timed out arrives after newer records."""
     for method in ("insert", "upsert"):
         name = f"late-{method}"
@@ -207,7 +207,7 @@ def late_requests() -> None:
         worker.call("DELETE", f"/connectors/{name}")
 
 
-def rejections() -> None:
+def test_rejections() -> None:
     """A mapping and an ingest pipeline each reject some documents."""
     search.change("/_ingest/pipeline/picky", {"processors": [{"fail": {"if": "ctx.n == 7", "message": "seven"}}]})
     search.change("/picky", {"settings": {"default_pipeline": "picky"}, "mappings": {"properties": {"n": {"type": "long"}}}})
@@ -223,7 +223,7 @@ def rejections() -> None:
     worker.call("DELETE", "/connectors/picky")
 
 
-def blocked_index() -> None:
+def test_blocked_index() -> None:
     """A write block, as after a full disk, only makes the task wait."""
     search.change("/blocked", {"settings": {"index.blocks.write": True}})
     produce("blocked", [("a", {"n": 1})])
@@ -239,7 +239,7 @@ def with_schema(fields: dict[str, Any], payload: Any) -> dict[str, Any]:
     return {"schema": {"type": "struct", "fields": described}, "payload": payload}
 
 
-def mappings() -> None:
+def test_mappings() -> None:
     typed = {"schema.ignore": "false", "value.converter.schemas.enable": "true"}
     decimal = {"type": "bytes", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "2"}}
     tags = {"type": "map", "keys": {"type": "string"}, "values": {"type": "int32"}}
@@ -258,7 +258,7 @@ def mappings() -> None:
         worker.call("DELETE", f"/connectors/{name}")
 
 
-def data_streams() -> None:
+def test_data_streams() -> None:
     search.change("/_index_template/logs", {"index_patterns": ["logs-shop-*"], "data_stream": {}})
     produce("Events", [("a", with_schema({"n": "int32"}, {"n": 1}))])
     common = {"behavior.on.null.values": "ignore", "key.ignore": "true", "schema.ignore": "false", "value.converter.schemas.enable": "true"}
@@ -274,7 +274,7 @@ def data_streams() -> None:
         worker.call("DELETE", f"/connectors/{name}")
 
 
-def stream_ids() -> None:
+def test_stream_ids() -> None:
     """A data stream takes a key once, and all records if it makes the ids."""
     search.change("/_index_template/ids", {"index_patterns": ["ids-*"], "data_stream": {}})
     produce("visits", [("ann", {"n": 1}), ("ann", {"n": 2}), ("bob", {"n": 3})], "-p0")
@@ -289,7 +289,7 @@ def stream_ids() -> None:
         worker.call("DELETE", f"/connectors/{name}")
 
 
-def upserts() -> None:
+def test_upserts() -> None:
     """Behind an alias of two indices, and for a user who may not read."""
     for index, writes in (("rolled-1", False), ("rolled-2", True)):
         search.change(f"/{index}", {"settings": {"number_of_shards": 3}, "aliases": {"rolled": {"is_write_index": writes, "index_routing": "r"}}})
@@ -303,7 +303,7 @@ def upserts() -> None:
     Front.refuses_reads = False
 
 
-def kills() -> None:
+def test_kills() -> None:
     """200,000 records change 50,000 keys, and some are tombstones. Three connectors read them while each process is killed."""
     records = [(str(n * 7 % 50_000), None if n % 11 == 0 else {"n": n, f"round{n // 50_000}": True}) for n in range(200_000)]
     produce("changes", records)
@@ -368,9 +368,6 @@ def public(path: str) -> None:
     worker.call("DELETE", f"/connectors/{name}")
 
 
-CHECKS: list[Callable[[], None]] = [validation, late_requests, rejections, blocked_index, mappings, data_streams, stream_ids, upserts, kills]
-
-
 search: OpenSearch
 front: Config
 broker: Broker
@@ -387,11 +384,6 @@ def shared_servers(shared_lab: Lab) -> None:
     broker = Broker(stack, "--set", "num.partitions=4")
     worker = Worker(broker, session_timeout_ms=6000, heartbeat_interval_ms=1000)
     until("the worker starts", lambda: worker.call("GET", "/connectors")[0] == 200)
-
-
-@pytest.mark.parametrize("check", CHECKS)
-def test_check(check: Callable[[], None]) -> None:
-    check()
 
 
 @pytest.mark.manual

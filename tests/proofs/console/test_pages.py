@@ -279,7 +279,9 @@ class InTheShop(ConsoleTest):
 
         self.visit("views-archive")
         expect(self.page.locator(".finding pre")).to_contain_text(re.compile("json", re.IGNORECASE))
-        expect(self.rows("archive.password")).to_contain_text("hidden")
+        # A warning of the task names this setting too.
+        setting = self.rows().filter(has=self.page.get_by_role("cell", name="archive.password", exact=True))
+        expect(setting).to_contain_text("hidden")
         self.assertNotIn(CONNECTOR_PASSWORD, self.page.content())
 
         self.press("Restart")

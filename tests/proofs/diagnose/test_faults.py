@@ -185,7 +185,8 @@ def test_lost_controllers(lab: Lab) -> None:
 
 
 def test_wrong_addresses(lab: Lab) -> None:
-    lab.cluster(SEPARATE, {"replica.lag.time.max.ms": 3000})
+    # By default, the unreachable broker would be sidelined, and never lead.
+    lab.cluster(SEPARATE, {"replica.lag.time.max.ms": 3000, "milena.replica.sick.time.ms": -1})
     create(lab, "orders", 3)
 
     # The port is ours, and refuses connections because nothing listens on it.

@@ -261,9 +261,3 @@ CHECKS = [
     check_tools_and_older_variables,
     check_the_printed_lines_join_brokers,
 ]
-
-
-def check_all(engine: Engine) -> None:
-    for check in CHECKS:
-        check(engine)
-        print("ok:", check.__name__.removeprefix("check_").replace("_", " "))

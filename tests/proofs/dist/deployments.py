@@ -60,3 +60,6 @@ def check_translation_from_redpanda(engine: Engine) -> None:
         stock_client.write_and_read("localhost:19092", "from the host")
         stock_client.write_and_read("redpanda:9092", "from a container")
         wait_for("http://redpanda:8081/subjects")
+
+
+CHECKS = [check_one_node, check_three_nodes, check_translation_from_redpanda]

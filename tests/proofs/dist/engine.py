@@ -15,32 +15,26 @@ import socket
 import struct
 import subprocess
 import threading
-import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Self
 
+from harness import lab
+from harness.waiting import until
+
 GATEWAY = "10.78.0.1"
 PATIENCE_SECONDS = 60
 
 
-def run(*command: str | Path, text: str | None = None) -> str:
+def run(*command: str | Path, text: str = "") -> str:
     """Runs a command that must succeed, and returns its output."""
-    ended = subprocess.run(
-        command, input=text, capture_output=True, text=True, timeout=PATIENCE_SECONDS, check=False
-    )
-    if ended.returncode != 0:
-        raise AssertionError(f"{command} ended with {ended.returncode}: {ended.stderr}")
-    return ended.stdout
+    return lab.run(command, text)
 
 
 def wait_until(what: str, holds: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not holds():
-        if time.monotonic() > deadline:
-            raise AssertionError(f"waited in vain for {what}")
-        time.sleep(0.002)
+    """Looks often, since some waits are measured."""
+    until(what, holds, PATIENCE_SECONDS, pause=0.002)
 
 
 class Engine:

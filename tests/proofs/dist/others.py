@@ -2,7 +2,7 @@
 
     COMPOSE_FILES="FILE..." tests/proofs/dist/others.py [IMAGE]      without an archive, takes that in target/dist
 
-It needs what run.py needs, and Java for ZooKeeper. Its network has no way out. The stand-in engine is
+It needs what test_packages.py needs, and Java for ZooKeeper. Its network has no way out. The stand-in engine is
 no sandbox, so read the files and their scripts first.
 """
 
@@ -17,6 +17,7 @@ import tempfile
 import time
 from pathlib import Path
 
+from proofs.aged import aged_cluster
 from proofs.dist.engine import GATEWAY, Engine, run
 from proofs.dist.project import READY, Project, Service, names_of, services_in
 
@@ -98,10 +99,8 @@ def main() -> None:
     arguments = sys.argv[1:]
     if arguments[:1] != ["--isolated"]:
         [image] = arguments or map(str, ROOT.glob(f"target/dist/*-{platform.machine()}-linux.oci.tar"))
-        fetch = [sys.executable, "-Bc", "import aged_cluster; print(aged_cluster.jars('2.8.2'))"]
-        jars = subprocess.check_output(fetch, cwd=ROOT / "tests/proofs/aged", text=True)
         isolate = ["unshare", "--net", "--mount", "--pid", "--mount-proc", "--kill-child"]
-        os.execvp(isolate[0], [*isolate, sys.executable, "-Bu", __file__, "--isolated", image, jars[jars.index("/") :].strip()])
+        os.execvp(isolate[0], [*isolate, sys.executable, "-Bu", __file__, "--isolated", image, aged_cluster.jars(aged_cluster.OLDEST)])
 
     _, image, jars = arguments
     run("ip", "link", "set", "lo", "up")

@@ -5,6 +5,7 @@ from contextlib import closing
 
 from harness.cluster import Cluster
 from harness.lab import Lab, Settings
+from harness.link import request
 from harness.waiting import until
 
 from .dimension import Dimension, connect
@@ -15,19 +16,15 @@ from .messages import (
     commit,
     commit_markers,
     create_topics,
-    create_with_id,
-    delete_group,
     delete_topics,
     end_offset,
-    fetch,
-    heartbeat_classic,
+    has_record,
     init_producer,
     join_classic,
     join_consumers,
     join_share,
     new_producers,
     produce,
-    set_for_cluster,
     share_fetch,
     sync_classic,
 )
@@ -45,7 +42,7 @@ class ProducerIds(Dimension):
         self.link.call_all(produce("t", each, 0) for each in new_producers(self.link, [None] * self.size))
 
     def remove(self) -> bool:
-        self.link.call(set_for_cluster("producer.id.expiration.ms", 1))
+        self.cluster.milena("cluster", "alter", "--set", "producer.id.expiration.ms=1")
         return True
 
 
@@ -61,7 +58,7 @@ class FinishedTransactions(Dimension):
         producers = [each._replace(name="app") for each in new_producers(self.link, [None] * 100)]
         for sequence in range(self.size // len(producers)):
             self.link.call_all(produce("t", each, sequence) for each in producers)
-            self.link.call(commit_markers(producers, "t"))
+            self.link.exchange(commit_markers(producers, "t"))
 
 
 class OpenTransactions(Dimension):
@@ -84,7 +81,7 @@ class TransactionalIds(Dimension):
         new_producers(self.link, (f"sink-of-a-job-{n}" for n in range(self.size)))
 
     def step(self, number: int) -> None:
-        self.link.call(init_producer(f"step-{number}"))
+        self.link.exchange(init_producer(f"step-{number}"))
 
 
 class AbandonedGroups(Dimension):
@@ -99,10 +96,10 @@ class AbandonedGroups(Dimension):
         self.link.call_all(commit(name, "t") for name in self.names())
 
     def step(self, number: int) -> None:
-        self.link.call(commit("live", "t"))
+        self.link.exchange(commit("live", "t"))
 
     def remove(self) -> bool:
-        self.link.call_all(map(delete_group, self.names()))
+        self.link.call_all(request("DeleteGroups", 0, GroupsNames=[name]) for name in self.names())
         return True
 
 
@@ -112,13 +109,13 @@ class OffsetRecords(Dimension):
     small = 200_000
 
     def prepare(self) -> None:
-        self.link.call(create_topics(["wide"], 100))
+        self.link.exchange(create_topics(["wide"], 100))
 
     def build(self) -> None:
         self.link.call_all([commit("busy", "wide", 100)] * (self.size // 100))
 
     def step(self, number: int) -> None:
-        self.link.call(commit("busy", "t"))
+        self.link.exchange(commit("busy", "t"))
 
 
 class ClassicMembers(Dimension):
@@ -130,25 +127,22 @@ class ClassicMembers(Dimension):
         return {"group.initial.rebalance.delay.ms": 2000}
 
     def build(self) -> None:
-        join = join_classic("g", "t")
+        join = join_classic("g")
         self.links = [connect(self.cluster) for _ in range(self.size)]
         for link in self.links:
             link.send(join)
 
-        members = []
-        for link in self.links:
-            reply = link.receive(join)
-            generation = reply.number("i")
-            reply.text()  # the protocol
-            leader = reply.text()
-            members.append(reply.text())
+        replies = [link.receive() for link in self.links]
+        members = [reply["MemberId"] for reply in replies]
+        generation = replies[-1]["GenerationId"]
+        leader = replies[-1]["Leader"]
 
-        self.link.call(sync_classic("g", generation, leader, members))
+        self.link.exchange(sync_classic("g", generation, leader, members))
         self.link.call_all(sync_classic("g", generation, member) for member in members)
-        self.heartbeat = heartbeat_classic("g", generation, leader)
+        self.heartbeat = request("Heartbeat", 1, GroupId="g", GenerationId=generation, MemberId=leader)
 
     def step(self, number: int) -> None:
-        self.link.call(self.heartbeat)
+        self.link.exchange(self.heartbeat)
 
 
 class ConsumerMembers(Dimension):
@@ -158,14 +152,14 @@ class ConsumerMembers(Dimension):
     join = staticmethod(join_consumers)
 
     def prepare(self) -> None:
-        self.link.call(create_topics(["wide"], self.size))
+        self.link.exchange(create_topics(["wide"], self.size))
         self.link.insist(end_offset("wide", self.size - 1))
 
     def build(self) -> None:
         self.link.call_all(self.join("g", f"member-{n}", "wide") for n in range(self.size))
 
     def step(self, number: int) -> None:
-        self.link.call(self.join("g", f"step-{number}", "wide"))
+        self.link.exchange(self.join("g", f"step-{number}", "wide"))
 
 
 class Connections(Dimension):
@@ -178,11 +172,11 @@ class Connections(Dimension):
         for link in self.links:
             link.send(API_VERSIONS)
         for link in self.links:
-            link.receive(API_VERSIONS)
+            link.receive()
 
     def step(self, number: int) -> None:
         with closing(connect(self.cluster)) as link:
-            link.call(API_VERSIONS)
+            link.exchange(API_VERSIONS)
 
 
 class Topics(Dimension):
@@ -198,10 +192,10 @@ class Topics(Dimension):
 
     def build(self) -> None:
         for names in self.requests():
-            self.link.call(create_topics(names, self.partitions, {"retention.ms": 10**9, "segment.ms": 10**8}))
+            self.link.exchange(create_topics(names, self.partitions, {"retention.ms": 10**9, "segment.ms": 10**8}))
 
     def step(self, number: int) -> None:
-        self.link.call(create_topics([f"step-{number}"]))
+        self.link.exchange(create_topics([f"step-{number}"]))
 
     def until_served(self) -> None:
         for names in self.requests():
@@ -209,7 +203,7 @@ class Topics(Dimension):
 
     def remove(self) -> bool:
         for names in self.requests():
-            self.link.call(delete_topics(names))
+            self.link.exchange(delete_topics(names))
         return True
 
 
@@ -228,12 +222,12 @@ class DeletedTopics(Dimension):
     def build(self) -> None:
         for first in range(0, self.size, 20):
             names = [f"job-{n:06}" for n in range(first, first + 20)]
-            self.link.call(create_topics(names))
+            self.link.exchange(create_topics(names))
             self.link.call_all(map(produce, names))
-            self.link.call(delete_topics(names))
+            self.link.exchange(delete_topics(names))
 
     def step(self, number: int) -> None:
-        self.link.call(create_topics([f"step-{number}"]))
+        self.link.exchange(create_topics([f"step-{number}"]))
 
 
 class Segments(Dimension):
@@ -250,10 +244,10 @@ class Segments(Dimension):
         assert len(segments) >= self.size, "the records did not begin segments"
 
     def step(self, number: int) -> None:
-        self.link.call(fetch("t", self.size - 1))
+        assert has_record(self.link, "t", self.size - 1)
 
     def remove(self) -> bool:
-        self.link.call(delete_topics(["t"]))
+        self.link.exchange(delete_topics(["t"]))
         return True
 
 
@@ -270,10 +264,10 @@ class Acls(Dimension):
 
     def build(self) -> None:
         for first in range(0, self.size, 1000):
-            self.link.call(allow_reading(range(first, min(first + 1000, self.size))))
+            self.link.exchange(allow_reading(range(first, min(first + 1000, self.size))))
 
     def step(self, number: int) -> None:
-        self.link.call(allow_reading([self.size + number]))
+        self.link.exchange(allow_reading([self.size + number]))
 
 
 class TieredSegments(Dimension):
@@ -291,7 +285,7 @@ class TieredSegments(Dimension):
         }
 
     def prepare(self) -> None:
-        self.link.call(create_topics(["tiered"], 1, {"remote.storage.enable": "true", "local.retention.bytes": 1}))
+        self.link.exchange(create_topics(["tiered"], 1, {"remote.storage.enable": "true", "local.retention.bytes": 1}))
 
     def build(self) -> None:
         self.link.call_all(produce("tiered", at_ms=10**12 + n * 61_000) for n in range(self.size))
@@ -300,7 +294,7 @@ class TieredSegments(Dimension):
         assert not (folder / f"{0:020}.log").exists(), "the records did not begin segments"
 
     def step(self, number: int) -> None:
-        until("a remote record is read", lambda: self.link.insist(fetch("tiered", number % self.size)).data.endswith(b"v\0"))
+        until("a remote record is read", lambda: has_record(self.link, "tiered", number % self.size))
 
     def until_served(self) -> None:
         self.step(0)
@@ -315,7 +309,7 @@ class ShareGroups(Dimension):
         return {"group.share.max.share.sessions": 100_000}
 
     def prepare(self) -> None:
-        self.topic_id = create_with_id(self.link, "jobs")
+        self.topic_id = self.link.exchange(create_topics(["jobs"], version=7))["Topics"][0]["TopicId"]
         self.add(["first"])
 
     def add(self, groups: list[str]) -> None:
@@ -328,7 +322,7 @@ class ShareGroups(Dimension):
 
     def step(self, number: int) -> None:
         self.add([f"step-{number}"])
-        self.link.call(create_topics([f"step-{number}"]))
+        self.link.exchange(create_topics([f"step-{number}"]))
 
     def until_served(self) -> None:
         self.build()
@@ -353,15 +347,15 @@ class Mirrors(Dimension):
         self.source = Cluster(self.lab.enter_context(Lab()), cluster_id="c291cmNlLW9mLW1pcnJvcg")
         self.source_link = connect(self.source)
         self.topics = [f"orders-{n:06}" for n in range(0, self.size, 10)]
-        self.source_link.call(create_topics(self.topics, 10))
+        self.source_link.exchange(create_topics(self.topics, 10))
 
     def copy_records(self, topics: list[str]) -> None:
-        offsets = [self.source_link.insist(produce(topic)).number("q") for topic in topics]
+        offsets = [self.source_link.insist(produce(topic))["Responses"][0]["PartitionResponses"][0]["BaseOffset"] for topic in topics]
         for topic, offset in zip(topics, offsets):
             self.until_copied(topic, offset)
 
     def until_copied(self, topic: str, offset: int) -> None:
-        until("a record is copied", lambda: self.link.insist(fetch(topic, offset)).number("q") > offset)
+        until("a record is copied", lambda: has_record(self.link, topic, offset))
 
     def build(self) -> None:
         self.cluster.milena("mirror", "create", "old", "--topics", "orders-.*", "--from", self.source.bootstrap)

@@ -70,5 +70,5 @@ class Connectors(Dimension):
     def until_served(self) -> None:
         # The statuses would not do: after a kill, they still say RUNNING.
         before = self.written()
-        self.link.call(produce("t"))
+        self.link.exchange(produce("t"))
         self.worker.until("writes all files", lambda: all(new > old for new, old in zip(self.written(), before)))

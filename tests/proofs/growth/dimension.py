@@ -4,6 +4,7 @@ from abc import ABC, abstractmethod
 
 from harness.cluster import Cluster
 from harness.lab import Lab, Process, Settings
+from harness.waiting import PATIENCE_SECONDS
 
 from .messages import (
     commit,
@@ -24,7 +25,7 @@ COMMON_SETTINGS = {
 
 
 def connect(cluster: Cluster) -> Link:
-    link = Link(int(cluster.bootstrap.rpartition(":")[2]))
+    link = Link(int(cluster.bootstrap.rpartition(":")[2]), "growth", seconds=PATIENCE_SECONDS)
     cluster.lab.callback(link.close)
     return link
 
@@ -60,7 +61,7 @@ class Dimension(ABC):
 
     def step(self, number: int) -> None:
         """One more small piece of work."""
-        self.link.call(produce("t"))
+        self.link.exchange(produce("t"))
 
     def restart(self) -> None:
         self.measured.kill()

@@ -87,7 +87,7 @@ class OtherClient(threading.Thread):
         while not self.is_over.wait(0.2):
             begun = time.monotonic()
             try:
-                self.link.call(produce("other"))
+                self.link.exchange(produce("other"))
             except (Refused, OSError):
                 self.errors += 1
             self.longest_s = max(self.longest_s, time.monotonic() - begun)

@@ -24,7 +24,7 @@ OUTCOME = pytest.StashKey[Future[None]]()
 @pytest.fixture(scope="session", name="release")
 def start_all(request: pytest.FixtureRequest) -> Iterator[None]:
     version = (CHART / "Chart.yaml").read_text().split('appVersion: "')[1].split('"')[0]
-    images = {f"milena:{version}": Path(programs.milena()), "milena:last": Path(os.environ["MILENA_PREVIOUS"])}
+    images = {f"milena:{version}": Path(programs.milena()), "milena:last": Path(programs.last_release())}
 
     with Lab() as lab:
         kubelet = Kubelet(ControlPlane(lab), images)

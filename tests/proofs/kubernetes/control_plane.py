@@ -26,7 +26,7 @@ class Gone(Exception):
 
 class ControlPlane:
     def __init__(self, lab: Lab) -> None:
-        assert os.getpid() == 1, "tests/proofs/kubernetes/run starts these tests in namespaces of their own"
+        assert os.getpid() == 1, "`qualify kubernetes` starts these tests in namespaces of their own"
         run(["ip", "link", "set", "lo", "up"])
         run(["ip", "address", "add", f"{ADDRESS}/32", "dev", "lo"])
 

@@ -1,8 +1,9 @@
 """Releases of earlier charts are upgraded while they serve."""
 
-import os
 import shutil
 from pathlib import Path
+
+from harness.programs import LAST_RELEASE
 
 from .load import login, under_load
 from .release import CHART, CONFIG_MAP_COMMIT, PROBATION, Release, refused
@@ -31,7 +32,7 @@ def test_open_controllers_are_closed(release: Release) -> None:
 
 
 def test_last_release_is_upgraded(release: Release) -> None:
-    release.install_chart_of(os.environ["LAST_RELEASE"], "--wait", PROBATION)
+    release.install_chart_of(LAST_RELEASE, "--wait", PROBATION)
 
     with under_load(release):
         release.upgrade("--wait", image={"tag": ""})

@@ -10,6 +10,7 @@ import struct
 import threading
 from datetime import datetime
 from pathlib import Path
+from time import sleep
 from typing import BinaryIO
 from unittest import mock
 from urllib.parse import parse_qsl, urlsplit
@@ -91,6 +92,8 @@ def serve(client: socket.socket, broker: socket.socket, has_throttled: threading
             message = b""
             if not has_throttled.is_set():
                 has_throttled.set()
+                # Other commands give up after a second.
+                sleep(1.5)
                 error, message = SASL_AUTHENTICATION_FAILED, b"Too many connects"
             response = struct.pack(">ibhb", correlation, 0, error, len(message) + 1) + message + struct.pack(">bqb", 1, 0, 0)
         else:

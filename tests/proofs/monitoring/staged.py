@@ -7,8 +7,8 @@ from contextlib import closing
 from pathlib import Path
 
 from harness.lab import Lab
+from harness.link import Link, Request, errors, request
 from harness.waiting import PATIENCE_SECONDS, until
-from twin.link import Link, Request, errors, request
 
 from proofs.monitoring.dashboards import Event, Verdicts, Watched
 from proofs.monitoring.prometheus import Sample

@@ -6,9 +6,9 @@ from contextlib import ExitStack, closing, contextmanager
 
 from confluent_kafka import Consumer, Producer
 from harness.lab import Lab, Settings, free_port
+from harness.link import Error, Link, errors, request
 from harness.usage import cpu_seconds
 from harness.waiting import until
-from twin.link import Error, Link, errors, request
 
 from proofs.monitoring.dashboards import RATE_SECONDS, Event, Verdicts, Watched
 from proofs.monitoring.prometheus import Sample

@@ -5,10 +5,10 @@ import signal
 import time
 from contextlib import closing
 
+from harness.codec import batch
 from harness.lab import Lab
+from harness.link import Link, errors, request
 from harness.waiting import until, until_equal
-from twin.codec import batch
-from twin.link import Link, errors, request
 
 from proofs.monitoring.dashboards import RATE_SECONDS, Event, Verdicts, Watched
 from proofs.monitoring.prometheus import Sample

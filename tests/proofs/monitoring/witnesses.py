@@ -12,9 +12,9 @@ from io import BytesIO
 from pathlib import Path
 from typing import NamedTuple
 
-from twin import codec
-from twin.link import Link, request
-from twin.schema import Message, layout
+from harness import codec
+from harness.link import Link, request
+from harness.schema import Message, layout
 
 from proofs.monitoring.dashboards import Event, Watched
 from proofs.monitoring.prometheus import Labels

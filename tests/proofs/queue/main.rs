@@ -28,12 +28,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use milena_client::{
-    Client, ClientConfig, ConfigChange, NewTopic, PartitionIndex, PartitionInfo, Producer,
-    ProducerConfig, ProducerRecord, TopicName,
+    Client, ConfigChange, NewTopic, PartitionIndex, PartitionInfo, Producer, ProducerConfig,
+    ProducerRecord, TopicName,
 };
-use milena_host::Host;
 
-use support::cluster::{Cluster, random_id, wait_for};
+use support::cluster::{Cluster, wait_for};
+use support::rpc::client;
 use support::{PATIENCE, Scratch, Server, Starting};
 
 const TOPIC: &str = "jobs";
@@ -149,26 +149,8 @@ fn start_cluster() -> Cluster {
         )
     });
 
-    let voters = cluster.initial_controllers();
-    cluster.format_all(&[
-        "--cluster-id",
-        &random_id(),
-        "--initial-controllers",
-        &voters,
-    ]);
-    cluster.start(&Vec::from_iter(0..NODES));
+    cluster.start_as_voters();
     cluster
-}
-
-fn client(host: &Host, bootstrap: &str) -> Client {
-    let addresses = bootstrap
-        .split(',')
-        .map(|address| address.parse().expect("it is an address"));
-    Client::new(
-        &host.runtime(),
-        addresses.collect(),
-        ClientConfig::default(),
-    )
 }
 
 /// Job number `n` has the offset `n` and the key `n % keys`.

@@ -9,8 +9,9 @@ import os
 import statistics
 import subprocess
 import time
+from harness.servers import SMALL, Servers
 
-from proofs.security.support import Authority, Cluster, cpu_seconds, workspace
+from proofs.security.support import Authority, cpu_seconds, workspace
 
 RECORD_BYTES = 1000
 LISTENERS = {"PLAINTEXT": "PLAINTEXT", "SSL": "SSL"}
@@ -49,8 +50,8 @@ def main():
         ca = Authority(directory)
         settings = {**ca.issue("broker").stores(), "ssl.cipher.suites": "TLS_AES_256_GCM_SHA384"}
         runs = {}
-        with Cluster(options.milena, directory, LISTENERS, settings) as milena:
-            with Cluster("kafka", directory, LISTENERS, settings, env={"TOOL_HEAP": "1g"}) as kafka:
+        with Servers(options.milena, directory, LISTENERS, settings, defaults=SMALL) as milena:
+            with Servers("kafka", directory, LISTENERS, settings, env={"TOOL_HEAP": "1g"}, defaults=SMALL) as kafka:
                 for number in range(options.rounds + 1):
                     for listener in LISTENERS:
                         for name, cluster in ("Milena", milena), ("Kafka", kafka):

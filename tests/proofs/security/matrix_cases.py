@@ -5,7 +5,11 @@ requests name an existing and a missing resource of both kinds. Requests either 
 way on every server, so that the states can be compared at the end.
 """
 
-from proofs.security.matrix_wire import NO_ID, batch
+from uuid import UUID
+
+from harness.schema import NO_ID
+
+from proofs.security.matrix_wire import batch
 from proofs.security.support import until
 
 OPERATIONS = dict(All=2, Read=3, Write=4, Create=5, Delete=6, Alter=7, Describe=8, ClusterAction=9, DescribeConfigs=10, AlterConfigs=11, IdempotentWrite=12, CreateTokens=13, DescribeTokens=14)
@@ -79,7 +83,7 @@ def prepare(admin):
     """Creates the resources and the ACLs. Returns the ids of topics; those of missing ones are made up."""
     names = ["t-data", "hidden-data", "t-written", "hidden-written"]
     created = insist(admin, "CreateTopics", 7, Topics=[dict(Name=name, NumPartitions=1, ReplicationFactor=1) for name in names], timeoutMs=30000)
-    ids = {"t-missing": b"1" * 16, "hidden-missing": b"2" * 16, **{topic["Name"]: topic["TopicId"] for topic in created["Topics"]}}
+    ids = {"t-missing": UUID(bytes=b"1" * 16), "hidden-missing": UUID(bytes=b"2" * 16), **{topic["Name"]: topic["TopicId"] for topic in created["Topics"]}}
     for name in names:
         insist(admin, "Produce", 9, **produce([name], ids, batch()))
     both = names[:2]
@@ -261,7 +265,7 @@ def administration(ids):
     yield "UnregisterBroker", "", dict(BrokerId=77)
     yield "UnregisterController", "", dict(ControllerId=77)
     yield "UpdateFeatures", "", dict(timeoutMs=30000, FeatureUpdates=[dict(Feature="group.version", MaxVersionLevel=1)])
-    voter = dict(ClusterId="another", VoterId=77, VoterDirectoryId=b"7" * 16)
+    voter = dict(ClusterId="another", VoterId=77, VoterDirectoryId=UUID(bytes=b"7" * 16))
     yield "AddRaftVoter", "", dict(wait, **voter, Listeners=[dict(Name="CONTROLLER", Host="127.0.0.1", Port=0)])
     yield "RemoveRaftVoter", "", voter
     yield "CreateAcls", "", dict(Creations=[acl("unused", "Topic", "Read")])

@@ -2,46 +2,44 @@
 
 import functools
 
-from twin.link import errors
-
-from proofs.growth.wire import record_batch
-from proofs.security import matrix_wire
+from harness.link import Link, errors, framed, produce_request, request
+from harness.waiting import PATIENCE_SECONDS
 
 THROTTLING_QUOTA_EXCEEDED = 89
 
 
 @functools.cache
-def one_record(topic, size):
-    return dict(TransactionalId=None, TimeoutMs=30_000, TopicData=[dict(Name=topic, PartitionData=[dict(Records=record_batch(b"x" * size))])])
+def one_record(topic, size, acks=1):
+    return produce_request(b"x" * size, topic, version=7, acks=acks)
 
 
-class Client(matrix_wire.Client):
-    def __init__(self, *arguments):
-        super().__init__(*arguments)
-        self.log_in()
+class Client(Link):
+    def __init__(self, port, user, client_id, source=""):
+        super().__init__(port, client_id, source, PATIENCE_SECONDS)
+        self.log_in(user)
 
-    def receive(self, api, version):
-        response = super().receive(api, version)
-        if "Closed" in response:
-            raise ConnectionError("the server closed the connection")
-        return response
+    def ask(self, api, version, **message):
+        return self.exchange(request(api, version, **message))
 
     def produce(self, topic, size):
         """Writes one record. Returns the size of the request, and the throttle time."""
-        sent = self.send("Produce", 7, Acks=1, **one_record(topic, size))
-        response = self.receive("Produce", 7)
+        sent = one_record(topic, size)
+        response = self.exchange(sent)
         assert not errors(response), response
-        return sent, response["ThrottleTimeMs"]
+        return len(framed(sent, self.client_id)), response["ThrottleTimeMs"]
 
     def produce_unanswered(self, topic, size):
         """Writes with acks=0. The request that follows shows when the broker reads on."""
-        return self.send("Produce", 7, Acks=0, **one_record(topic, size)), self.metadata()
+        frame = framed(one_record(topic, size, acks=0), self.client_id)
+        self.socket.sendall(frame)
+        return len(frame), self.metadata()
 
     def fetch(self, topic, size):
         """Reads the first record. Returns the size of the records, and the throttle time."""
         response = self.ask("Fetch", 7, MinBytes=1, MaxBytes=size, Topics=[dict(Topic=topic, Partitions=[dict(PartitionMaxBytes=size)])])
         assert not errors(response), response
-        return sum(len(one["Partitions"][0]["Records"]) for one in response["Responses"]), response["ThrottleTimeMs"]
+        batches = [batch for one in response["Responses"] for batch in one["Partitions"][0]["Records"]]
+        return sum(len(bytes.fromhex(batch["Content"])) for batch in batches), response["ThrottleTimeMs"]
 
     def metadata(self):
         """Returns the throttle time."""

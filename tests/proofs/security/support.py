@@ -1,11 +1,4 @@
-"""Certificates, and secured clusters of Milena or Apache Kafka from the same properties.
-
-    with workspace() as directory:
-        ca = Authority(directory)
-        settings = {**ca.issue("broker").stores(), "sasl.enabled.mechanisms": "PLAIN", **plain("client", admin="secret")}
-        with Cluster(binary_or_kafka, directory, {"CLIENT": "SASL_SSL", "OPEN": "PLAINTEXT"}, settings) as cluster:
-            cluster.bootstrap("CLIENT")
-"""
+"""Certificates, logins and tools for secured servers."""
 
 import contextlib
 import os
@@ -13,9 +6,9 @@ import subprocess
 
 from harness.cluster import CLUSTER_ID  # noqa: F401
 from harness.java import Java
-from harness.lab import Lab, free_port  # noqa: F401
+from harness.lab import Lab, free_port, write_properties  # noqa: F401
 from harness.programs import milena  # noqa: F401
-from harness.servers import FEW_PARTITIONS, PEER_KAFKA, QUICK_JVM, Servers
+from harness.servers import PEER_KAFKA, QUICK_JVM
 from harness.usage import cpu_seconds  # noqa: F401
 from harness.waiting import until  # noqa: F401
 
@@ -46,15 +39,6 @@ def java(source, *arguments, **options):
 def workspace():
     with Lab() as lab:
         yield str(lab.folder)
-
-
-def write_properties(path, settings):
-    with open(path, "w", encoding="ascii") as file:
-        for key, value in settings.items():
-            text = str(value).replace("\\", "\\\\").replace("\n", "\\n")
-            text = "".join(char if char.isascii() else f"\\u{ord(char):04x}" for char in text)
-            file.write(f"{key}={text}\n")
-    return path
 
 
 def jaas(mechanism, user, password, **more):
@@ -107,13 +91,3 @@ class Issued:
     def stores(self):
         """Kafka's settings for a server or a Java client with this key."""
         return {"ssl.keystore.type": "PKCS12", "ssl.keystore.location": self.p12, "ssl.keystore.password": PASSWORD, **self.authority.trust()}
-
-
-class Cluster(Servers):
-    def basics(self, node):
-        return {**super().basics(node), **FEW_PARTITIONS, "group.initial.rebalance.delay.ms": 0}
-
-    def format(self, node, *options):
-        # again, with the escapes that keys and rules need
-        write_properties(self.file(node), {**self.basics(node), **self.settings})
-        super().format(node, *options)

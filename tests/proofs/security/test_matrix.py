@@ -7,14 +7,17 @@ Then ACLs are granted and revoked with Kafka's kafka-acls, and Milena's own rule
 import collections
 import json
 import re
+from uuid import UUID
 
 import pytest
-from harness import programs
+from harness import programs, schema
+from harness.schema import NO_ID
+from harness.servers import SMALL, Servers
 
 from proofs.security import matrix_cases as cases
 from proofs.security.matrix_cases import acl, error_codes, fetch, grant, insist, produce, revoke
-from proofs.security.matrix_wire import NO_ID, Client, batch, definition, has
-from proofs.security.support import AUTHORIZER, Cluster, jaas, plain, tool, until, write_properties
+from proofs.security.matrix_wire import Client, batch
+from proofs.security.support import AUTHORIZER, jaas, plain, tool, until, write_properties
 
 pytestmark = pytest.mark.section("acls", "security")
 
@@ -43,8 +46,10 @@ def normal(value, names):
     """The value without its order, with names for topic ids, and with messages only for denials."""
     if isinstance(value, list):
         return sorted((normal(one, names) for one in value), key=json.dumps)
+    if isinstance(value, UUID):
+        return names.get(value, "id" if value.int else "")
     if isinstance(value, bytes):
-        return names.get(value, "bytes" if value.strip(b"\0") else "")
+        return "bytes" if value.strip(b"\0") else ""
     if not isinstance(value, dict):
         return value
     result = {}
@@ -62,7 +67,7 @@ def normal(value, names):
             # with other errors, one server has null where the other has an empty value
             result[name] = one or None
         elif VOLATILE.fullmatch(name) and not isinstance(one, dict):
-            result[name] = one not in (-1, None, b"", "")
+            result[name] = one not in (-1, None, b"", "", [])
         else:
             result[name] = normal(one, names)
     return result
@@ -75,12 +80,10 @@ def versions_of(admin):
 def send_all(clients, ids, names):
     answers = {}
     for api, name, request in cases.cases(ids):
-        known = definition(api, "Request")
         limit = re.search(r"(?:^| )(\d+(\+|-\d+)?)$", name)
-        versions = [version for version in range(30) if has(known["validVersions"], version)]
-        versions = [version for version in versions[: -1 if known.get("latestVersionUnstable") else None] if not limit or has(limit[1], version)]
-        for version in reversed(versions):
-            for user in USERS if version == versions[-1] else ("none", "client", "all"):
+        versions = [version for version in schema.versions(api) if not limit or version in schema.span(limit[1])]
+        for version in versions:
+            for user in USERS if version == versions[0] else ("none", "client", "all"):
                 answer = clients[user].ask(api, version, **request)
                 answers[f"{api} v{version} [{name}] {user}"] = sorted(set(error_codes(answer))) if api in ONLY_CODES else normal(answer, names)
     return answers
@@ -132,7 +135,7 @@ def change_permissions(clients, ids, names):
             for sender in "all", user:
                 answers[f"{api} v2 [of {user}] {sender}"] = normal(clients[sender].ask(api, 2, Hmac=token["Hmac"], RenewPeriodMs=HOUR, ExpiryTimePeriodMs=HOUR), names)
     clients["none"].send("Produce", 9, **dict(produce(["t-written"], ids, batch()), Acks=0))
-    answers["Produce v9 [acks=0] none"] = clients["none"].receive("Produce", 9)
+    answers["Produce v9 [acks=0] none"] = clients["none"].receive()
     return answers
 
 
@@ -153,7 +156,7 @@ def state(clients, ids, names):
 def own_rules(cluster, clients, ids):
     """What Apache Kafka does not have, or does differently."""
     admin, ann = clients["admin"], clients["ann"]
-    keys = {definition(api, "Request")["apiKey"] for api in [api for api, _, _ in cases.cases(ids)] + cases.NOT_COMPARED}
+    keys = {schema.definition(f"{api}Request")["apiKey"] for api in [api for api, _, _ in cases.cases(ids)] + cases.NOT_COMPARED}
     assert set(versions_of(admin)) == keys, "every API that Milena serves has a case"
 
     session = clients["client"].ask("Fetch", 12, **fetch(["t-data"], ids, SessionEpoch=0))["SessionId"]
@@ -169,7 +172,7 @@ def own_rules(cluster, clients, ids):
     ann.send("Fetch", 12, **waiting)
     revoke(admin, read)
     insist(admin, "Produce", 9, **produce(["t-data"], ids, batch()))
-    assert TOPIC_DENIED in error_codes(ann.receive("Fetch", 12)), "a waiting fetch gets no record after its ACL is removed"
+    assert TOPIC_DENIED in error_codes(ann.receive()), "a waiting fetch gets no record after its ACL is removed"
 
     for host, is_inside in ("127.0.0.0/30", True), ("127.0.0.2/31", False):
         grant(admin, [dict(read, Host=host)])
@@ -206,7 +209,7 @@ def stock_tool(cluster, clients, ids):
 
 def answers_of(server, directory, further=()):
     """The answers by request. The `further` checks follow them."""
-    with Cluster(server, directory, {"INTERNAL": "PLAINTEXT", "CLIENT": "SASL_PLAINTEXT"}, SETTINGS) as cluster:
+    with Servers(server, directory, {"INTERNAL": "PLAINTEXT", "CLIENT": "SASL_PLAINTEXT"}, SETTINGS, defaults=SMALL) as cluster:
         clients = {user: Client(cluster.listener_ports[1]["CLIENT"], user) for user in ["admin", "ann", "bob", *USERS]}
         ids = cases.prepare(clients["admin"])
         names, answers = {topic_id: f"id of {name}" for name, topic_id in ids.items()}, {}

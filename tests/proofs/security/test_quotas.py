@@ -10,11 +10,13 @@ import subprocess
 import time
 
 import pytest
+from harness.link import errors
+from harness.servers import SMALL, Servers
+from harness.waiting import until
 
 from proofs.groups import clients
 from proofs.security import quotas_wire as wire
 from proofs.security import support
-from proofs.security.matrix_cases import insist
 
 pytestmark = pytest.mark.section("quotas", "security")
 
@@ -193,14 +195,14 @@ def measure(server, milena):
     with (
         support.workspace() as folder,
         concurrent.futures.ThreadPoolExecutor(20) as pool,
-        support.Cluster(server, folder, {"CLIENT": "SASL_PLAINTEXT"}, settings) as cluster,
+        Servers(server, folder, {"CLIENT": "SASL_PLAINTEXT"}, settings, defaults=SMALL) as cluster,
     ):
         port = cluster.listener_ports[1]["CLIENT"]
         tools = Tools(port, folder)
         admin = wire.Client(port, "admin", "a")
         for topic in ("sink", "full", "java", "kcat", "milena"):
             admin.create_topic(topic, 1)
-        insist(admin, "Produce", 7, Acks=1, **wire.one_record("full", RECORD))
+        until("a record to fetch", lambda: not errors(admin.exchange(wire.one_record("full", RECORD))))
         for quota in QUOTAS:
             tools.configs(f"--alter {quota}")
         described = sorted(line for kind in ("users", "clients", "ips") for line in tools.configs(f"--describe --entity-type {kind}").splitlines())

@@ -13,8 +13,9 @@ import threading
 
 import pytest
 from harness import programs
+from harness.servers import SMALL, Servers
 
-from proofs.security.support import AUTHORIZER, PASSWORD, Authority, Cluster, jaas, run, tool, until, write_properties
+from proofs.security.support import AUTHORIZER, PASSWORD, Authority, jaas, run, tool, until, write_properties
 
 pytestmark = pytest.mark.section("tls-rotation", "security")
 
@@ -44,7 +45,7 @@ class Journey:
             replace(self.store(node), self.old[node].p12)
         scram = [f"{MECHANISM}=[name={user},password={password}]" for user, password in USERS.items()]
         listeners = {"BROKERS": "SASL_SSL", "CLIENT": "SASL_SSL", "CONTROLLER": "SSL"}
-        self.cluster = Cluster(binary, directory, listeners, self.settings, nodes=3, scram=scram)
+        self.cluster = Servers(binary, directory, listeners, self.settings, nodes=3, scram=scram, defaults=SMALL)
         admin = {"security.protocol": "SASL_SSL", "sasl.mechanism": MECHANISM, "sasl.jaas.config": jaas(MECHANISM, "admin", USERS["admin"])}
         self.admin = write_properties(f"{directory}/admin.properties", {**admin, "socket.connection.setup.timeout.ms": 30000, "ssl.truststore.type": "PEM", "ssl.truststore.location": self.both})
 

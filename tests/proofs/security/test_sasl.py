@@ -16,10 +16,11 @@ import shutil
 import time
 
 import pytest
+from harness.servers import SMALL, Servers
 
 from proofs.security.journeys.drivers import OAUTH, Client, Login, for_java
 from proofs.security.journeys.issuer import AUDIENCE, ISSUER, SECRET, Issuer
-from proofs.security.support import AUTHORIZER, CLUSTER_ID, QUICK_JVM, Authority, Cluster, jaas, plain, run, tool, until, write_properties
+from proofs.security.support import AUTHORIZER, CLUSTER_ID, QUICK_JVM, Authority, jaas, plain, run, tool, until, write_properties
 
 pytestmark = pytest.mark.section("sasl", "security")
 
@@ -80,7 +81,7 @@ class World:
             settings[f"listener.name.{prefix}.sasl.jaas.config"] = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
         users = [f"{mechanism}=[name={user},password={user}{MARK}]" for mechanism in SCRAM for user in ("sam", "rene")]
         env = {"JAVA_TOOL_OPTIONS": f"{QUICK_JVM['JAVA_TOOL_OPTIONS']} -Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={keys}"}
-        self.cluster = stack.enter_context(Cluster(server, directory, LISTENERS, settings, scram=users, env=env))
+        self.cluster = stack.enter_context(Servers(server, directory, LISTENERS, settings, scram=users, env=env, defaults=SMALL))
         self.clients = [stack.enter_context(Client(family, directory, self.token_url)) for family in ("java", "librdkafka", "kafkajs")]
         self.java = self.clients[0]
         self.admin = Login(self.cluster.bootstrap("INSIDE"), mechanism="PLAIN", user="admin", password=f"admin{MARK}")
@@ -232,7 +233,7 @@ def cluster(world):
     }
     scram = [f"{SCRAM[1]}=[name={user},password={user}{MARK}]" for user in ("admin", "sam")]
     env = {"KAFKA_OPTS": f"-Xmx1g -Djava.security.auth.login.config={path}"}
-    nodes = Cluster(world.server, world.directory, {"INSIDE": "SASL_SSL", "CONTROLLER": "SASL_SSL"}, settings, 3, scram, env)
+    nodes = Servers(world.server, world.directory, {"INSIDE": "SASL_SSL", "CONTROLLER": "SASL_SSL"}, settings, 3, scram, env, defaults=SMALL)
     # Kafka's formatter writes the users for all nodes; the other parts use those of Milena's
     for node in nodes.ports:
         shutil.rmtree(f"{nodes.directory}/{node}")

@@ -11,8 +11,9 @@ import time
 
 import pytest
 from harness import programs
+from harness.servers import SMALL, Servers
 
-from proofs.security.support import AUTHORIZER, PASSWORD, Authority, Cluster, free_port, jaas, plain, run, until, write_properties
+from proofs.security.support import AUTHORIZER, PASSWORD, Authority, free_port, jaas, plain, run, until, write_properties
 
 pytestmark = pytest.mark.section("security-services", "security")
 
@@ -291,7 +292,7 @@ def broker_settings(ca):
 
 
 def new_cluster(server, directory, settings, nodes=1):
-    return Cluster(server, directory, {"CLIENT": "SASL_SSL"}, settings, nodes, scram=[f"{SCRAM}=[name=admin,password={password_of('admin')}]"])
+    return Servers(server, directory, {"CLIENT": "SASL_SSL"}, settings, nodes, scram=[f"{SCRAM}=[name=admin,password={password_of('admin')}]"], defaults=SMALL)
 
 
 HTTP = {"milena.http.users": "listed:listed-pw-9", "milena.http.login.cache.ms": 2000}

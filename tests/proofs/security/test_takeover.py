@@ -12,8 +12,9 @@ import signal
 import subprocess
 
 import pytest
+from harness.servers import SMALL, Servers
 
-from proofs.security.support import AUTHORIZER, Cluster, Java, cpu_seconds, milena, plain, until
+from proofs.security.support import AUTHORIZER, Java, cpu_seconds, milena, plain, until
 
 pytestmark = pytest.mark.section("security-takeover", "security")
 
@@ -45,7 +46,7 @@ SERVED = ["login of token: [ann-closed, ann-open]", "login of wrong password: Sa
 CHANGED = ["login of ann with SHA-512: SaslAuthenticationException", "login of bob: []"]
 
 
-class Node(Cluster):
+class Node(Servers):
     """One node that either server can run. `controller` makes it a broker; `is_broker=False` a controller."""
 
     def __init__(self, server, directory, settings, is_broker=True, controller=None):
@@ -53,7 +54,7 @@ class Node(Cluster):
         listeners = {"CLIENT": "SASL_PLAINTEXT"} if is_broker else {}
         # Milena refuses the logins of a listener that it does not know
         own = {key: value for key, value in SETTINGS.items() if is_broker or not key.startswith("listener.name.client.")}
-        super().__init__(server, directory, {**listeners, "CONTROLLER": "SASL_PLAINTEXT"}, {**own, **settings}, scram=[ADMIN])
+        super().__init__(server, directory, {**listeners, "CONTROLLER": "SASL_PLAINTEXT"}, {**own, **settings}, scram=[ADMIN], defaults=SMALL)
 
     def basics(self, node):
         basics = super().basics(node)

@@ -8,8 +8,9 @@ import struct
 import subprocess
 
 import pytest
+from harness.servers import SMALL, Servers
 
-from proofs.security.support import AUTHORIZER, PASSWORD, Authority, Cluster, java, run, workspace, write_properties
+from proofs.security.support import AUTHORIZER, PASSWORD, Authority, java, run, workspace, write_properties
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 KEYTOOL = os.path.join(HERE, "..", "..", "data", "keytool")
@@ -111,7 +112,7 @@ def check_start(binary, directory, ca):
 
 def check_open_listener(binary, directory):
     for host, warnings in ("127.0.0.1", 0), ("0.0.0.0", 1):
-        cluster = Cluster(binary, directory, {"CLIENT": "PLAINTEXT"}, {})
+        cluster = Servers(binary, directory, {"CLIENT": "PLAINTEXT"}, {}, defaults=SMALL)
         ports, basics = cluster.listener_ports[1], cluster.basics(1)
         listeners = ",".join(f"{name}://{host}:{port}" for name, port in ports.items())
         write_properties(cluster.file(1), {**basics, "listeners": listeners, "advertised.listeners": basics["listeners"]})
@@ -131,7 +132,7 @@ def test_certificates(server):
         users = ";".join(f"User:{name}" for name in [*names, "CN=broker", "CN=localhost", "CN=controller"])
         controller = {f"listener.name.controller.{key}": value for key, value in {**ca.issue("controller").stores(), "ssl.client.auth": "required"}.items()}
         settings = {**AUTHORIZER, "super.users": users, "ssl.principal.mapping.rules": RULES, **listener_settings(broker), **controller}
-        with Cluster(server, directory, dict.fromkeys(["MUTUAL", "KEYTOOL", "INLINE", "CONTROLLER"], "SSL"), settings) as cluster:
+        with Servers(server, directory, dict.fromkeys(["MUTUAL", "KEYTOOL", "INLINE", "CONTROLLER"], "SSL"), settings, defaults=SMALL) as cluster:
             cases, files = java_cases(ca, issued, stranger, expired), []
             for number, (_, listener, own, _) in enumerate(cases):
                 client = {"bootstrap.servers": cluster.bootstrap(listener), "security.protocol": "SSL", **own}

@@ -24,6 +24,8 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
+from harness.link import framed, request
+
 from proofs.tiering.stores import (
     BUCKET,
     Minio,
@@ -66,12 +68,8 @@ def bench(lab: TieredLab, topic: str, *options: str) -> float:
 
 
 def fetch_request(topic: str, partition: int, offset: int) -> bytes:
-    """Fetch, version 4."""
-    header = struct.pack(">hhih", 1, 4, 0, -1)
-    limits = struct.pack(">iiiib", -1, 500, 1, 50 * MIB, 0)
-    position = struct.pack(f">ih{len(topic)}siiqi", 1, len(topic), topic.encode(), 1, partition, offset, FETCH_BYTES)
-    body = header + limits + position
-    return struct.pack(">i", len(body)) + body
+    wanted = {"Topic": topic, "Partitions": [{"Partition": partition, "FetchOffset": offset, "PartitionMaxBytes": FETCH_BYTES}]}
+    return framed(request("Fetch", 4, MaxWaitMs=500, MinBytes=1, MaxBytes=50 * MIB, Topics=[wanted]), "")
 
 
 def consume(address: str, topic: str, partition: int, end: int) -> int:

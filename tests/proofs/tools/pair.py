@@ -26,6 +26,7 @@ CLASSES = {
     "consumer-perf-test": "org.apache.kafka.tools.ConsumerPerformance",
     "delete-records": "org.apache.kafka.tools.DeleteRecordsCommand",
     "dump-log": "org.apache.kafka.tools.DumpLogSegments",
+    "features": "org.apache.kafka.tools.FeatureCommand",
     "get-offsets": "org.apache.kafka.tools.GetOffsetShell",
     "leader-election": "org.apache.kafka.tools.LeaderElectionCommand",
     "log-dirs": "org.apache.kafka.tools.LogDirsCommand",
@@ -67,15 +68,18 @@ class Pair:
         self.differences: list[str] = []
         self.exit_codes: Counter[int] = Counter()
 
+    def run_kafkas(self, line: str, stdin: str = "") -> Ended:
+        tool, *arguments = shlex.split(line)
+        assert self.java.stdin and self.java.stdout
+        print(json.dumps([CLASSES[tool], stdin, *arguments]), file=self.java.stdin, flush=True)
+        return Ended(*json.loads(self.java.stdout.readline()))
+
     def compare(self, line: str, stdin: str = "", varying: str = "") -> None:
         """
         `%` in `line` becomes another word for each side, so that both can make the same change on one cluster.
         What matches `varying` is left out, such as ids and times.
         """
-        tool, *arguments = shlex.split(line.replace("%", "zzk"))
-        assert self.java.stdin and self.java.stdout
-        print(json.dumps([CLASSES[tool], stdin, *arguments]), file=self.java.stdin, flush=True)
-        theirs = Ended(*json.loads(self.java.stdout.readline()))
+        theirs = self.run_kafkas(line.replace("%", "zzk"), stdin)
         ours = run_tool(shlex.split("kafka-" + line.replace("%", "zzm")), stdin)
 
         self.exit_codes[theirs.code] += 1

@@ -1,6 +1,7 @@
 """The tools of runbooks and the formatters, beside Kafka's own on one cluster of three. SEED draws other lines."""
 
 import json
+import re
 import signal
 from collections import Counter
 from collections.abc import Iterator
@@ -74,6 +75,49 @@ def fill(server: str, topic: str, assignment: str, records: int = 20, size: int 
 def until_moved(server: str) -> None:
     until("all moves have ended", lambda: ours(f"reassign-partitions {server} --list").startswith("No"))
     until("all copies have ended", lambda: '"isFuture":true' not in ours(f"log-dirs {server} --describe"))
+
+
+@pytest.mark.section("tools", "kafka-tools")
+def test_kafkas_tools_have_their_effects(pair: Pair, cluster: Cluster, server: str) -> None:
+    """A comparison would not notice a wrong answer that both tools print."""
+
+    def kafkas(tool: str, flags: str) -> str:
+        ended = pair.run_kafkas(f"{tool} {server} {flags}".replace("%", "zzk"))
+        assert ended.code == 0, ended
+        return ended.output
+
+    kafkas("topics", "--create --topic orders --replica-assignment 1:2,2:1")
+    topics = file_of(cluster, {"version": 1, "topics": [{"topic": "orders"}]})
+    assert "Proposed partition" in kafkas("reassign-partitions", f"--generate --topics-to-move-json-file {topics} --broker-list 2,3")
+
+    moves = [{"topic": "orders", "partition": index, "replicas": replicas} for index, replicas in enumerate([[3, 2], [2, 3]])]
+    plan = f"--reassignment-json-file {file_of(cluster, {'partitions': moves})}"
+    begun = kafkas("reassign-partitions", f"{plan} --execute --throttle 5000000")
+    assert "The inter-broker throttle limit was set to 5000000 B/s" in begun
+    assert "Successfully started partition reassignments for orders-0,orders-1" in begun
+    until("both have moved", lambda: kafkas("reassign-partitions", f"{plan} --verify").count("is completed") == 2)
+    entities = ["--topic orders", "--broker 1", "--broker 3"]
+    until("the throttle is gone", lambda: all("throttled" not in kafkas("configs", f"--describe {each}") for each in entities))
+    assert "No partition reassignments found" in kafkas("reassign-partitions", "--list")
+    until("the old replica is deleted", lambda: not any(cluster.lab.folder.glob("disk1?/orders-0")))
+
+    kafkas("leader-election", "--election-type preferred --all-topic-partitions")
+    preferred = r"Leader: 3\sReplicas: 3,2.*Elr: .*\n.*Leader: 2\sReplicas: 2,3"
+    until("the preferred replicas lead", lambda: re.search(preferred, kafkas("topics", "--describe --topic orders")))
+    assert "N/A" not in kafkas("topics", "--describe --topic orders")
+
+    kafkas("configs", "--alter --broker 1 --add-config log.retention.ms=5000")
+    until("the setting shows", lambda: "DYNAMIC_BROKER_CONFIG:log.retention.ms=5000" in kafkas("configs", "--describe --broker 1"))
+    kafkas("configs", "--alter --broker 1 --delete-config log.retention.ms")
+
+    kafkas("features", "downgrade --feature share.version=1")
+    until("the level shows", lambda: re.search("share.version.*FinalizedVersionLevel: 1", kafkas("features", "describe")))
+    kafkas("features", "upgrade --feature share.version=2")
+
+    assert '"partition":"orders-0"' in kafkas("log-dirs", "--describe --broker-list 2,3")
+    assert re.search("(?s)LeaderId:.*CurrentVoters:", kafkas("metadata-quorum", "describe --status"))
+    assert kafkas("metadata-quorum", "describe --replication").count("Follower") == 2
+    assert "Cluster ID:" in kafkas("cluster cluster-id", "")
 
 
 def test_log_dirs(pair: Pair, server: str) -> None:

@@ -2,7 +2,6 @@
 
 import filecmp
 import signal
-import subprocess
 from pathlib import Path
 
 import pytest
@@ -18,10 +17,6 @@ pytestmark = pytest.mark.section("rolling-upgrade")
 SETTINGS = {"min.insync.replicas": 2, "share.coordinator.state.topic.num.partitions": 3}
 SOURCE_CLUSTER_ID = "AQIDBAUGBwgJCgsMDQ4PEA"
 RECORDS_PER_STAGE = 60
-
-
-def previous_release() -> str:
-    return subprocess.check_output([programs.ROOT / "tests/harness/with-last-release", "printenv", "MILENA_PREVIOUS"], text=True).strip()
 
 
 class OldCluster(Cluster):
@@ -44,14 +39,14 @@ class OldCluster(Cluster):
         return self.lab.folder / f"restart{node}"
 
     def _serve_command(self, file: Path) -> Command:
-        return [previous_release(), *super()._serve_command(file)[1:]]
+        return [programs.last_release(), *super()._serve_command(file)[1:]]
 
     def _format_command(self, file: Path) -> Command:
-        return [previous_release(), *super()._format_command(file)[1:]]
+        return [programs.last_release(), *super()._format_command(file)[1:]]
 
 
 def test_a_rolling_upgrade_loses_and_doubles_nothing() -> None:
-    assert not filecmp.cmp(previous_release(), programs.milena()), "both binaries are the same"
+    assert not filecmp.cmp(programs.last_release(), programs.milena()), "both binaries are the same"
 
     with Lab() as source_lab, Lab() as lab:
         source = OldCluster(source_lab, cluster_id=SOURCE_CLUSTER_ID)

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use milena_config::HttpUser;
-use milena_http::{Credentials, Gate, Head, Refusal};
+use milena_http::{Credentials, Gate, Head, Refusal, User};
 use milena_runtime::BoxFuture;
 use milena_security::Principal;
 
@@ -81,6 +81,8 @@ impl Gate for Users {
                 .identify(peer, head)
                 .await
                 .map_err(|denial| (denial.status(), denial.to_string()))?;
+            head.extensions
+                .insert(User(visit.principal.as_str().to_owned()));
             head.extensions.insert(Caller(Some(Arc::new(visit))));
             Ok(())
         })

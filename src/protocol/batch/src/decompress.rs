@@ -176,22 +176,23 @@ fn read_all(
     codec: Compression,
     limit: usize,
 ) -> Result<Bytes, BatchError> {
-    let mut out = Vec::new();
+    // one byte more than the limit, to notice that the limit is exceeded
+    let len_max = limit.saturating_add(1);
+
+    // In an unoptimised build, `resize` would take far longer than decompressing a small batch.
+    let mut out = vec![0; STEP.min(len_max)];
+    let mut filled = 0;
     loop {
-        let start = out.len();
-
-        // one byte more than the limit, to notice that the limit is exceeded
-        let room = STEP.max(start).min(limit.saturating_add(1) - start);
-        out.resize(start + room, 0);
-        let count = read_full(stream, &mut out[start..], codec, limit)?;
-        out.truncate(start + count);
-
-        if out.len() > limit {
+        filled += read_full(stream, &mut out[filled..], codec, limit)?;
+        if filled > limit {
             return Err(BatchError::DecompressedTooLarge(limit));
         }
-        if count < room {
+        if filled < out.len() {
+            out.truncate(filled);
             return Ok(Bytes::from(out));
         }
+
+        out.resize(filled.saturating_mul(2).min(len_max), 0);
     }
 }
 

@@ -1,6 +1,6 @@
 //! Compares this crate with Kafka 4.4.0's own configuration classes: which values are valid, how
 //! they are parsed, and the error messages, for every key and for keys together.
-//! `tests/golden/Verdicts.java` recorded Kafka's results.
+//! `tests/data/golden/Verdicts.java` recorded Kafka's results.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use milena_config::{
     broker_key, dynamic_key, topic_key, validate_topic_config,
 };
 
-const VERDICTS: &str = include_str!("../../../../tests/golden/verdicts.txt");
+const VERDICTS: &str = include_str!("../../../../tests/data/golden/verdicts.txt");
 
 /// The intended differences: a part of the reported line, and the reason.
 const INTENDED: &[(&str, &str)] = &[

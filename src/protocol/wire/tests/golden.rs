@@ -1,4 +1,4 @@
-//! Compares every message at every version with Kafka 4.4.0. `tests/golden/Golden.java` wrote the
+//! Compares every message at every version with Kafka 4.4.0. `tests/data/golden/Golden.java` wrote the
 //! file with Kafka's classes. Its bytes must be decoded to the same values, field by field, and
 //! encoded to the same bytes.
 
@@ -10,7 +10,7 @@ use milena_wire::{Message, MessageVisitor, decode, encode, every_message};
 
 use crate::values::{Names, UNKNOWN_TAGS, Value, actual, differences, expected, names};
 
-const MESSAGES: &str = include_str!("../../../../tests/golden/messages.txt");
+const MESSAGES: &str = include_str!("../../../../tests/data/golden/messages.txt");
 
 /// Fields of Kafka's classes that no supported version has.
 const IN_NO_VERSION: [&str; 1] = ["ShareFetchRequest.topics.partitions.partitionmaxbytes"];

@@ -1,4 +1,4 @@
-//! The values of a message as a tree, either from Kafka's own classes (`tests/golden/Golden.java`)
+//! The values of a message as a tree, either from Kafka's own classes (`tests/data/golden/Golden.java`)
 //! or from the derived `Debug` output of Milena's structs. Neither uses the tested code, which
 //! encodes and decodes bytes.
 

@@ -1,4 +1,4 @@
-//! Replays what Apache Kafka did in the histories of `tests/golden/timed`, whose README has the format.
+//! Replays what Apache Kafka did in the histories of `tests/data/golden/timed`, whose README has the format.
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_macros)]
 
@@ -137,7 +137,7 @@ pub fn replay<P: Player>(theme: &str, deviations: &[Deviation]) {
     deviations.iter().for_each(|(what, _)| check_listed(what));
 
     let drawn = env::var_os("MILENA_TIMED_HISTORIES");
-    let folder = drawn.map_or_else(|| root.join("tests/golden/timed"), PathBuf::from);
+    let folder = drawn.map_or_else(|| root.join("tests/data/golden/timed"), PathBuf::from);
     let packed = fs::read(folder.join(format!("{theme}.txt.gz"))).unwrap();
     let recording = io::read_to_string(GzDecoder::new(&packed[..])).unwrap();
 

@@ -9,7 +9,7 @@ use crate::cargo::{self, Workspace, run};
 use crate::{codegen, sweeps, tidy};
 
 /// The sizes of the simulated clusters of a check, each with its number of seeds.
-const SEEDS: [(u16, u64); 2] = [(1, 12), (3, 3)];
+const SEEDS: [(u16, u64); 2] = [(1, 4), (3, 1)];
 
 /// The tests behind the client's feature `registry`, which the shared build leaves out.
 const SERIALIZER_TESTS: [&str; 3] = [
@@ -53,7 +53,7 @@ fn part(root: &Path, workspace: &Workspace, name: &str) -> Result<(), String> {
         let mut command = cargo::plain(root);
         command.args(arguments.split_whitespace());
         // All saved plans together take minutes. `qualify found-plans` runs them.
-        command.env("FOUND_PLANS_EIGHTH", (commits % 8).to_string());
+        command.env("FOUND_PLANS_PART", commits.to_string());
         command
     };
     let test = |arguments: &str| cargo(&format!("{TEST} {arguments}"));

@@ -5,7 +5,7 @@ use std::process::Command;
 use crate::cargo;
 
 /// So many commits in a row run all sweeps.
-const PARTS: usize = 20;
+const PARTS: usize = 26;
 /// This test is too long for one part. It runs in each, and `SWEEP_PART` selects its rows.
 const TABLE_TEST: &str = "disk_faults::each_fault_has_the_effect_in_the_table";
 

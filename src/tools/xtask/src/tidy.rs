@@ -12,6 +12,7 @@ use crate::{
 /// replacement for them, or because the order of their accesses changes no answer.
 const PLAIN_LOCKS: &[&str] = &[
     "src/base/runtime/src/shared.rs",
+    "src/base/runtime/src/per_core.rs",
     "src/base/probe/src/lib.rs",
     // the result of a pure function
     "src/protocol/schema/src/json/mod.rs",
@@ -24,19 +25,25 @@ const PLAIN_LOCKS: &[&str] = &[
     "src/server/broker/src/log_directories/log_directory.rs",
     // the first failure, which is only reported
     "src/connect/connect/src/topic_pattern.rs",
+    // a flag that is written under the lock of the file, and may be outdated as soon as it is read
+    "src/storage/log/src/directory/reserve.rs",
     // a flag that cancels a computation
     "src/sql/sql-core/src/eval/work.rs",
     // a flag that is written under the lock of the snapshot
     "src/server/broker/src/metadata_view.rs",
-    // counts that change no result: they choose a shard, and limit a cache
-    "src/server/broker/src/fetch/purgatory.rs",
+    // written only with the writer of the partition locked
+    "src/server/broker/src/partition/place.rs",
+    // a count that only limits a cache
     "src/server/broker/src/partition/follower_cache.rs",
     // a sum over all replicas, for a limit that need not be exact
     "src/server/broker/src/partition/producer_memory.rs",
     // finds or creates the semaphore of a user, with the same result in any order
     "src/net/rpc/src/limits.rs",
+    // a time that one task writes, and that may be outdated as soon as it is read
+    "src/net/rpc/src/open_connections.rs",
     // counts that are only reported
     "src/base/metrics/src/latency.rs",
+    "src/server/broker/src/partition/traffic.rs",
     "src/server/node/src/monitor/confluent/quantiles.rs",
     "src/storage/tier/src/reader.rs",
     // the allocator works before there is a runtime, and is never simulated

@@ -1,1 +1,1 @@
-"""Debezium and Milena read the same databases. See ./run."""
+"""Debezium and Milena read the same databases. See events.py and takeover.py."""

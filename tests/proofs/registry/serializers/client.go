@@ -1,4 +1,4 @@
-// Confluent's Go serialisers. run.py describes the requests on standard input.
+// Confluent's Go serialisers. test_serializers.py describes the requests on standard input.
 package main
 
 import (

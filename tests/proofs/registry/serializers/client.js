@@ -1,4 +1,4 @@
-// Confluent's JavaScript serialisers. run.py describes the requests on standard input.
+// Confluent's JavaScript serialisers. test_serializers.py describes the requests on standard input.
 const sr = require("@confluentinc/schemaregistry");
 const pb = require("@bufbuild/protobuf");
 const wkt = require("@bufbuild/protobuf/wkt");

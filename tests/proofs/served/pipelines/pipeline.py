@@ -1,5 +1,6 @@
 """Copies records in transactions with librdkafka. ../test_scenarios.py describes its arguments."""
 
+import signal
 import sys
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
@@ -27,7 +28,10 @@ while True:
     offset = record.offset()
     assert partition is not None and offset is not None
 
+    # After the loss of a coordinator, librdkafka may never send the offsets, and never return. The alarm ends the process.
+    signal.alarm(2 * int(timeout_ms) // 1000)
     producer.begin_transaction()
     producer.produce("out", record.value())
     producer.send_offsets_to_transaction([TopicPartition("in", partition, offset + 1)], member)
     producer.commit_transaction()
+    signal.alarm(0)

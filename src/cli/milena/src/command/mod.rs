@@ -197,8 +197,8 @@ impl Bootstrap {
             api_timeout: API_TIMEOUT,
             ..ClientConfig::default()
         })?;
-        let security = file
-            .security()
+        let settings = file.security();
+        let security = settings
             .load(runtime)
             .await
             .map_err(|error| file.problem(error))?;
@@ -207,9 +207,13 @@ impl Bootstrap {
         let addresses = Vec::from_iter(brokers.iter().map(HostPort::to_string)).join(", ");
         let client = Client::with_security(runtime, brokers, config.clone(), security);
 
+        let sasl = settings.parse().map_err(|error| file.problem(error))?.sasl;
+
         // Whoever sets a time limit wants the command to wait for the brokers that long.
         let patience = match file.get("default.api.timeout.ms") {
             Some(_) => config.api_timeout,
+            // MSK throttles logins, and a single attempt there can outlast the grace.
+            None if sasl.is_some_and(|sasl| sasl.is_aws_iam()) => config.api_timeout,
             None => contact::GRACE,
         };
         let first_contact = Box::pin(contact::establish(&client, patience));

@@ -1,4 +1,4 @@
-//! Replays the cases whose answers `tests/golden/connect/run` recorded from the Java classes.
+//! Replays the cases whose answers `qualify connect-golden --record` recorded from the Java classes.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +10,8 @@ use serde_json::Value;
 use crate::mock::{Mock, format_of};
 use crate::{bytes, config, data, envelopes, host, text};
 
-const CASES: &str = include_str!("../../../../../tests/golden/connect/cases.txt");
-const CONFLUENT: &str = include_str!("../../../../../tests/golden/connect/confluent.txt");
+const CASES: &str = include_str!("../../../../../tests/data/golden/connect/cases.txt");
+const CONFLUENT: &str = include_str!("../../../../../tests/data/golden/connect/confluent.txt");
 
 fn envelope(data: &Data) -> Result<String> {
     envelopes().encode(data).map(text)

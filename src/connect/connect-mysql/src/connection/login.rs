@@ -203,11 +203,13 @@ impl Exchange<'_> {
         let mut plugin = match method {
             AuthPlugin::MysqlNativePassword => AuthProc::MysqlNativePassword(Default::default()),
             AuthPlugin::CachingSha2Password => AuthProc::CachingSha2Password(Default::default()),
+            // MySQL hides that a user is unknown by asking for a random method.
             other => {
                 let name = String::from_utf8_lossy(other.as_bytes());
                 return Err(Failure::Unusable(format!(
-                    "MySQL asks for the login method {name}; only caching_sha2_password and \
-                     mysql_native_password are supported"
+                    "Access denied: MySQL does not know this user, or the user has the login \
+                     method {name}; only caching_sha2_password and mysql_native_password are \
+                     supported"
                 )));
             }
         };

@@ -6,7 +6,7 @@ use crate::avro::{Input, Malformed, put_long};
 
 /// The generated schemas that only Java refuses. Each refers to a type whose definition is not
 /// complete yet.
-const ACCEPTED: &str = include_str!("../../../../../tests/golden/avro/accepted.txt");
+const ACCEPTED: &str = include_str!("../../../../../tests/data/golden/avro/accepted.txt");
 
 fn record(name: &str, fields: &str) -> String {
     format!(r#"{{"type":"record","name":"{name}","fields":[{fields}]}}"#)
@@ -15,7 +15,7 @@ fn record(name: &str, fields: &str) -> String {
 #[test]
 #[allow(
     clippy::disallowed_methods,
-    reason = "tests/golden/avro/run passes a file with more pairs"
+    reason = "`qualify avro` passes a file with more pairs"
 )]
 fn generated_pairs_get_the_verdicts_and_the_text_of_java() {
     let more = std::env::var("AVRO_PAIRS").map(|path| std::fs::read_to_string(path).unwrap());
@@ -23,7 +23,9 @@ fn generated_pairs_get_the_verdicts_and_the_text_of_java() {
     let mut wrong = Vec::new();
     for line in more
         .as_deref()
-        .unwrap_or(include_str!("../../../../../tests/golden/avro/pairs.tsv"))
+        .unwrap_or(include_str!(
+            "../../../../../tests/data/golden/avro/pairs.tsv"
+        ))
         .lines()
     {
         let columns: Vec<_> = line.split('\t').collect();

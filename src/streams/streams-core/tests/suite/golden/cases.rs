@@ -1,4 +1,4 @@
-//! The topologies of `tests/golden/streams/Golden.java`, under the same names.
+//! The topologies of `tests/data/golden/streams/Golden.java`, under the same names.
 
 use std::ops::Bound;
 

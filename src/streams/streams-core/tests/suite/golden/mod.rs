@@ -1,5 +1,5 @@
 //! Replays what Kafka Streams' `TopologyTestDriver` did with random inputs:
-//! `tests/golden/streams/record` writes the file, and `Golden.java` there describes it.
+//! `qualify streams-golden --record` writes the file, and `Golden.java` there describes it.
 //! `STREAMS_GOLDEN` names another file than the one that is checked in.
 
 #![allow(clippy::disallowed_methods, reason = "the test reads its file")]
