@@ -1,6 +1,7 @@
 """The Postgres source and sink against a real server."""
 
 import json
+from concurrent.futures import ThreadPoolExecutor
 from http import HTTPStatus
 
 from harness.postgres import Postgres
@@ -68,6 +69,31 @@ def test_rows_keep_their_key_if_the_table_changes_before_they_are_read(postgres:
         [record] = worker.cluster.records(f"shop.public.{table}")
         assert json.loads(record["key"] or "null") == {"id": 7}, table
         assert event["after"] == {"note": None, "id": 7}, table
+
+
+def test_a_row_has_its_key_if_it_is_sent_before_its_table_is_visible(postgres: Postgres, worker: Worker) -> None:
+    worker.put("source", postgres.source("shop"))
+    worker.until_done("streams", lambda: postgres.sql("SELECT pid FROM pg_stat_replication WHERE state = 'streaming'"))
+    postgres.sql("ALTER SYSTEM SET synchronous_standby_names = 'absent'; SELECT pg_reload_conf()")
+    worker.until_done("the setting is read", lambda: postgres.sql("SHOW synchronous_standby_names"))
+
+    # The commit is sent at once. Other sessions see it when it no longer waits for the standby.
+    transaction = """
+        BEGIN;
+        CREATE TABLE late (note int, id int PRIMARY KEY);
+        ALTER TABLE late REPLICA IDENTITY FULL;
+        INSERT INTO late (id) VALUES (7);
+        COMMIT;
+    """
+    waiting = "FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND now() > query_start + '2 s'"
+    with ThreadPoolExecutor() as pool:
+        commit = pool.submit(postgres.sql, transaction)
+        worker.until_done("the commit waits", lambda: postgres.sql(f"SELECT pg_cancel_backend(pid) {waiting}"))
+        commit.result()
+
+    worker.values("shop.public.late", 1)
+    [record] = worker.cluster.records("shop.public.late")
+    assert json.loads(record["key"] or "null") == {"id": 7}
 
 
 def test_a_later_default_does_not_replace_a_null(postgres: Postgres, worker: Worker) -> None:

@@ -153,9 +153,10 @@ pub async fn definition(
     last_key: &[String],
     modes: &Modes,
 ) -> Result<Definition> {
+    // The key comes first. Otherwise a table that is dropped meanwhile would seem to have no key.
+    let mut keys = keys(connection, Some(relation.oid)).await?;
     let current = columns(connection, relation.oid).await?;
     let types = types(connection, &relation.columns).await?;
-    let mut keys = keys(connection, Some(relation.oid)).await?;
     let present_key = keys.remove(&relation.oid).unwrap_or_default();
     let key_names = key_at_the_time(&relation, &current, &present_key).unwrap_or(last_key.to_vec());
     let key = key_positions(&relation, &key_names);

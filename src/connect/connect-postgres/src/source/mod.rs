@@ -25,6 +25,7 @@ mod table;
 mod tests;
 mod types;
 mod validate;
+mod visibility;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -2,8 +2,6 @@
 //! publication's row filter. The server does not send them, but the change becomes a create, for
 //! which no consumer has them.
 
-use std::time::Duration;
-
 use milena_connect_api::Result;
 use milena_runtime::Runtime;
 use postgres_protocol::escape::{escape_identifier, escape_literal};
@@ -11,14 +9,10 @@ use postgres_protocol::escape::{escape_identifier, escape_literal};
 use super::pgoutput::{Cell, Tuple};
 use super::publication::Readable;
 use super::table::Table;
+use super::visibility;
 use crate::connection::Connection;
 use crate::frame::Failure;
 use crate::qualified;
-
-/// The server can send a transaction before other sessions see it, for example while it waits for a
-/// standby.
-const VISIBILITY_PAUSE: Duration = Duration::from_millis(100);
-const VISIBILITY_ATTEMPTS: u32 = 100;
 
 /// The present text of each column that `new` lacks, by position. Empty if the row has been
 /// deleted, has changed its key again or has left the row filter, which later events say.
@@ -52,14 +46,7 @@ pub async fn missing_values(
         conditions.push(format!("{} = {}", name(column), escape_literal(text)));
     }
 
-    // Wait until this session can see the transaction.
-    let is_running = format!("SELECT true FROM pg_locks WHERE transactionid = '{xid}' AND granted");
-    for _ in 0..VISIBILITY_ATTEMPTS {
-        if connection.query(&is_running).await?.is_empty() {
-            break;
-        }
-        runtime.sleep(VISIBILITY_PAUSE).await;
-    }
+    visibility::wait_for_rows(runtime, connection, xid).await?;
 
     // A row has an empty string for NULL, so each value comes with the count of its nulls.
     let list: Vec<String> = missing

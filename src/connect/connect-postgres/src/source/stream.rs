@@ -18,6 +18,7 @@ use super::settings::Settings;
 use super::table::Table;
 use super::{
     BATCH_BYTES, POLL_TIME, catalog, now_micros, partitions, recent_defaults, reselect, slot,
+    visibility,
 };
 use crate::connection::{Connection, READ_BYTES};
 use crate::frame::{self, Failure, Frame};
@@ -294,11 +295,15 @@ impl Stream {
         let settings = &self.settings;
         let oid = relation.oid;
         let table = if settings.captures(&relation.schema, &relation.name)? {
+            let xid = self.changes.output.place.xid;
+            if let Some(xid) = xid {
+                visibility::wait_for_definition(&self.runtime, catalog, xid, oid).await?;
+            }
+
             let key = self.keys.entry(oid).or_default();
             let definition = catalog::definition(catalog, relation, key, &settings.modes).await?;
             *key = definition.key_names();
 
-            let xid = self.changes.output.place.xid;
             let recent =
                 recent_defaults::find(catalog, &settings.slot.name, oid, xid, &definition).await?;
             Some(Table::new(definition, settings)?.with_recent_defaults(recent))
