@@ -198,19 +198,10 @@ impl Sidelines {
     /// Whether a sidelined `leader` keeps a partition for now, because its successor could lack
     /// records that it has acknowledged alone.
     pub(crate) fn spares(&self, leader: NodeId, topic: TopicId, index: PartitionIndex) -> bool {
-        let claims = match self.reports.get(&leader.get()) {
-            Some(report) if report.symptoms.acknowledges_alone => &report.symptoms.claims,
-            _ => return false,
-        };
-
         // It sets those records aside only if it knows that it is sidelined, which its claims show.
-        if claims.is_empty() {
+        let Some(has_lone_records) = self.has_lone_records(leader, topic, index) else {
             return true;
-        }
-
-        let key = (topic.0, index.get());
-        let found = claims.binary_search_by_key(&key, |claim| (claim.topic, claim.partition));
-        let has_lone_records = found.is_ok_and(|position| !claims[position].is_replicated);
+        };
 
         let may_pass = |case: &Case| match case.sidelined.sickness {
             Sickness::Recovering => true,
@@ -222,6 +213,40 @@ impl Sidelines {
             .values()
             .filter(|case| case.sidelined.broker == leader.get());
         has_lone_records && own.all(may_pass)
+    }
+
+    /// Whether the followers cannot reach `leader`, and lack nothing that it has acknowledged.
+    pub(crate) fn is_cut_off_without_lone_records(
+        &self,
+        leader: NodeId,
+        topic: TopicId,
+        index: PartitionIndex,
+    ) -> bool {
+        let is_cut_off = |case: &Sidelined| {
+            case.broker == leader.get() && case.sickness == Sickness::Unreachable
+        };
+        self.current.iter().any(is_cut_off)
+            && self.has_lone_records(leader, topic, index) == Some(false)
+    }
+
+    /// Whether `leader` has acknowledged records that only it has. `None` until it has said so.
+    fn has_lone_records(
+        &self,
+        leader: NodeId,
+        topic: TopicId,
+        index: PartitionIndex,
+    ) -> Option<bool> {
+        let claims = match self.reports.get(&leader.get()) {
+            Some(report) if report.symptoms.acknowledges_alone => &report.symptoms.claims,
+            _ => return Some(false),
+        };
+        if claims.is_empty() {
+            return None;
+        }
+
+        let key = (topic.0, index.get());
+        let found = claims.binary_search_by_key(&key, |claim| (claim.topic, claim.partition));
+        Some(found.is_ok_and(|position| !claims[position].is_replicated))
     }
 
     /// How many replicas the leaders of `topic` need in their ISRs. In a cluster without eligible

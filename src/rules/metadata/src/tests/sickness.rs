@@ -350,6 +350,25 @@ fn a_leader_that_is_cut_off_hands_over_so_that_a_third_replica_can_catch_up() {
 }
 
 #[test]
+fn a_leader_that_is_cut_off_and_alone_in_its_isr_hands_over_to_an_eligible_replica() {
+    let cut_off = |leader| [leader, CannotReach(&[1]), CannotReach(&[1])];
+    let cases = [
+        (cut_off(Well), 2),
+        // Nobody knows how many records it has acknowledged alone.
+        (cut_off(AcknowledgesAlone), 1),
+        // The others can catch up with it first.
+        ([Full, Well, Well], 1),
+    ];
+
+    for (health, leader) in cases {
+        let mut world = World::of_three();
+        assert_eq!(world.set_isr("t", &[1]), 0);
+        world.live(20, health);
+        assert_eq!(world.leader_and_isr(), (leader, vec![leader]), "{health:?}");
+    }
+}
+
+#[test]
 fn a_broker_in_a_crash_loop_is_sick_until_it_has_caught_up() {
     let mut world = World::of_three();
     for expected in [None, None, Some(Sickness::Restarting)] {

@@ -1,5 +1,5 @@
 //! Takes sick replicas out of their ISRs (`sickness`). No ISR falls below `min.insync.replicas`
-//! here, and each new leader was in sync.
+//! here, and each new leader has all committed records.
 
 use milena_probe::{always, sometimes};
 use milena_types::{Instant, NodeId, PartitionIndex, Uuid};
@@ -106,7 +106,17 @@ fn without_sidelined(
     let can_lead = |replica: NodeId| can_serve(replica) && fitness_of(&replica) > worst;
     let better = partition.replicas.iter().filter(|id| can_lead(**id));
     let would_help = worst == Fitness::Weak || better.count() >= needed;
-    let can_hand_over = is_leader_sick && serving > 0 && would_help;
+
+    // A leader that is cut off may have removed its followers before it was found sick. They cannot
+    // return by catching up with it, so an eligible one takes over, as if the leader were fenced.
+    let remember_eligible = image.feature(ELIGIBLE_LEADER_REPLICAS) > 0;
+    let is_successor = |id: &NodeId| can_lead(*id) && !partition.unconfirmed().contains(id);
+    let elects_eligible = remember_eligible
+        && partition.isr == [leader]
+        && partition.elr.iter().any(is_successor)
+        && sidelines.is_cut_off_without_lone_records(leader, topic.id, index);
+
+    let can_hand_over = is_leader_sick && (serving > 0 || elects_eligible) && would_help;
     if is_needed && !can_hand_over {
         sometimes!("a sick replica stayed in an ISR that needs it");
         return None;
@@ -120,7 +130,7 @@ fn without_sidelined(
         index,
         partition,
         assignment: Assignment::of(partition),
-        isr: if is_needed {
+        isr: if is_needed && !elects_eligible {
             partition.isr.clone()
         } else {
             isr
@@ -128,7 +138,7 @@ fn without_sidelined(
         unclean_shutdown: None,
         acceptable: &can_lead,
         min_insync_replicas: image.min_insync_replicas(name),
-        remember_eligible: image.feature(ELIGIBLE_LEADER_REPLICAS) > 0,
+        remember_eligible,
         election: Election::Online,
         leader_recovery: partition.leader_recovery,
     };
