@@ -102,6 +102,25 @@ def test_a_long_network_fault_sets_aside_what_only_the_leader_has(remedy: str) -
             until("doctor forgets it", lambda: "acknowledged record" not in cluster.milena("doctor"))
 
 
+def test_a_move_keeps_set_aside_files_that_a_crash_has_left_inside_the_log() -> None:
+    with Brokers(programs.milena(), nodes=3) as cluster:
+        cluster.until_listed(1, 2, 3)
+        cluster.create([1, 2, 3], min_isr=1)
+        cluster.write(range(1))
+
+        volume = cluster.volume(1)
+        until("the log is there", (volume / "t-0/partition.metadata").exists)
+        cluster.processes[1].kill(signal.SIGKILL)
+        (volume / ".milena-sidelined-epochs").write_text("0\n1\nt 0 0\n")
+        (volume / "t-0/00000000000000000001.log.aside").write_text("alone")
+        cluster.start(1)
+        cluster.until_in_sync(1, 2, 3)
+
+        assert not cluster.reassign([2, 3])
+        until("the replica is gone", lambda: not (volume / "t-0").exists())
+        assert [file.read_text() for file in volume.glob("t-0.*-stray/*.aside")] == ["alone"]
+
+
 def test_a_move_keeps_the_whole_log_if_a_full_disk_cannot_set_records_aside(lab: Lab) -> None:
     port = free_port()
     disk = Disk(lab, "disk")

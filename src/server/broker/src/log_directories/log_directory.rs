@@ -183,10 +183,12 @@ impl LogDirectory {
         (!noted.is_empty()).then_some(count)
     }
 
-    /// Whether `dir` was noted with [`LogDirectory::note_rescue`], and still has those records.
+    /// Whether the log in `dir` has files with records that a leader lacked. Of those that an earlier
+    /// process has left there, only the ones of a sidelined leader are known.
     pub(crate) async fn has_rescue(&self, dir: &str) -> bool {
         let is_noted = self.noted_rescues().iter().any(|noted| noted == dir);
-        is_noted && self.has_rescued_files(dir).await
+        let is_expected = is_noted || self.sidelined_epochs.may_name(dir).await;
+        is_expected && self.has_rescued_files(dir).await
     }
 
     async fn has_rescued_files(&self, dir: &str) -> bool {

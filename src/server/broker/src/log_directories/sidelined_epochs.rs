@@ -38,6 +38,14 @@ impl SidelinedEpochs {
         Ok(self.file().await?.get(dir) == Some(Offset(epoch.get().into())))
     }
 
+    /// Whether the log in `dir` may ever have had such an epoch.
+    pub(crate) async fn may_name(&self, dir: &str) -> bool {
+        match self.file().await {
+            Ok(file) => file.get(dir).is_some(),
+            Err(_) => true,
+        }
+    }
+
     async fn file(&self) -> Result<OffsetCheckpoint, LogError> {
         let mut file = self.file.lock().await;
         if let Some(loaded) = &*file {

@@ -358,7 +358,7 @@ impl Partition {
             return Removal::SetAside;
         }
 
-        // A full disk may have kept records inside the log's directory, and may have space by now.
+        // A crash or a full disk may have left records inside the log's directory.
         let dir = self.name.to_string();
         if self.directory().has_rescue(&dir).await {
             self.rescue_aside_files().await;
