@@ -39,7 +39,7 @@ fn read_group(group: Bytes) {
         return;
     }
 
-    let mut builder = GroupBuilder::default();
+    let mut builder = GroupBuilder::with_capacity(entries.len(), 0);
     for entry in entries {
         builder.add(&entry.dir, &entry.place, &[entry.bytes]);
     }

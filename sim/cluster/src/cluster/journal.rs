@@ -178,7 +178,7 @@ mod tests {
             position: sequence.into(),
             end: Offset(1),
         };
-        let mut builder = GroupBuilder::default();
+        let mut builder = GroupBuilder::with_capacity(1, 0);
         builder.add("t0-0", &place, &[Bytes::from(vec![sequence])]);
         builder.finish(run, sequence.into(), 0)
     }

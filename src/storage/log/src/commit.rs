@@ -24,14 +24,11 @@ use milena_types::{Instant, LogEndOffset};
 
 use crate::commit_queue::{BULK_BYTES_MIN, Queue, Route, logs_of};
 use crate::commit_round::{Committed, Round, Work};
-use crate::journal::format::GroupBuilder;
-use crate::{CALM_AFTER, Journal, SyncFailed, Unsynced};
+use crate::{Journal, SyncFailed, Unsynced};
 
 /// The largest number of tickets in one round.
 const ROUND_TICKETS_MAX: usize = 4096;
 const SHELVES: usize = 16;
-/// An idle task gives back the memory of a larger group.
-const IDLE_BYTES_MAX: usize = 32 << 10;
 
 const FSYNC: Metric = Metric::histogram(
     "milena_fsync_seconds",
@@ -130,7 +127,6 @@ impl Committer {
             let task = Task {
                 parts: parts.clone(),
                 route,
-                builder: GroupBuilder::default(),
                 failed: None,
             };
             let name = "log committer";
@@ -146,26 +142,19 @@ impl Committer {
     /// Reports how long syncs take. `log` says what is synced: `partitions` or `metadata`.
     pub fn report_metrics(&self, report: &mut Report, log: &str) {
         let parts = &self.0.parts;
-        let starts = parts.enter(|state| state.running_since).unwrap_or_default();
-        let running = match starts.into_iter().flatten().min() {
-            Some(since) => parts.runtime.clock.now().since(since),
-            None => Duration::ZERO,
-        };
+        let now = parts.runtime.clock.now();
+        let times = parts.enter(|state| {
+            let oldest_start = state.running_since.into_iter().flatten().min();
+            let is_recent = now < state.last_sync_ended.after(RECENT);
+            let shortest = state.last_syncs.into_iter().min().filter(|_| is_recent);
+            [oldest_start.map(|start| now.since(start)), shortest]
+        });
+        let [running, shortest] = times.unwrap_or_default().map(Option::unwrap_or_default);
 
         let labels = [("directory", parts.disk.path()), ("log", log)];
         report.add_latency(&FSYNC, &labels, &parts.sync_times);
         report.add(&FSYNC_RUNNING, &labels, running.as_secs_f64());
-
-        let now = parts.runtime.clock.now();
-        let shortest = parts.enter(|state| {
-            let is_recent = now < state.last_sync_ended.after(RECENT);
-            state.last_syncs.into_iter().min().filter(|_| is_recent)
-        });
-        report.add(
-            &FSYNC_RECENT,
-            &labels,
-            shortest.flatten().unwrap_or_default().as_secs_f64(),
-        );
+        report.add(&FSYNC_RECENT, &labels, shortest.as_secs_f64());
     }
 
     /// Syncs `unsynced` with a later round, then calls `done` from a task of the committer. The calls
@@ -283,7 +272,6 @@ impl Parts {
 struct Task {
     parts: Arc<Parts>,
     route: Route,
-    builder: GroupBuilder,
     failed: Option<SyncFailed>,
 }
 
@@ -291,19 +279,7 @@ impl Task {
     async fn run(mut self) {
         while let Some(round) = self.next_round().await {
             self.commit(round).await;
-            if self.builder.kept_bytes() > IDLE_BYTES_MAX && self.stays_idle().await {
-                self.builder = GroupBuilder::default();
-            }
         }
-    }
-
-    /// Waits for work, and returns whether none has come for a while.
-    async fn stays_idle(&self) -> bool {
-        let parts = &self.parts;
-        let may_go_on = |state: &mut State| state.may_go_on(self.route);
-        let has_work = || parts.enter(may_go_on).unwrap_or(true);
-        let work = parts.wake[self.route as usize].until(has_work);
-        parts.runtime.timeout(CALM_AFTER, work).await.is_err()
     }
 
     /// Waits for the next round. `None` if there will be none.
@@ -381,14 +357,13 @@ impl Task {
     }
 
     /// Makes `round` durable. Returns false if the journal has no room.
-    async fn sync(&mut self, round: &mut Round) -> io::Result<bool> {
-        match (self.route, self.parts.journal.as_ref()) {
-            (Route::Journal, Some(journal)) => round.sync_journal(journal, &mut self.builder).await,
-            (_, journal) => round
-                .sync_segments(&self.parts.disk, journal)
-                .await
-                .map(|()| true),
+    async fn sync(&self, round: &mut Round) -> io::Result<bool> {
+        let Parts { disk, journal, .. } = &*self.parts;
+        if let (Route::Journal, Some(journal)) = (self.route, journal) {
+            return round.sync_journal(journal).await;
         }
+        round.sync_segments(disk, journal.as_ref()).await?;
+        Ok(true)
     }
 
     fn fail(&mut self, error: &io::Error) {

@@ -10,7 +10,6 @@ use milena_runtime::{Disk, io};
 use milena_types::LogEndOffset;
 
 use crate::commit_queue::{Route, Ticket};
-use crate::journal::Journaled;
 use crate::journal::format::GroupBuilder;
 use crate::{Journal, SyncFailed, Unsynced};
 
@@ -33,18 +32,20 @@ pub(crate) struct Round {
 
 impl Round {
     /// Writes the entries to `journal` as one group, and syncs it. Returns false if there is no room.
-    pub async fn sync_journal(
-        &mut self,
-        journal: &Journal,
-        builder: &mut GroupBuilder,
-    ) -> io::Result<bool> {
+    pub async fn sync_journal(&mut self, journal: &Journal) -> io::Result<bool> {
+        let bytes = |Ticket { work, .. }: &Ticket<Work>| {
+            work.unsynced.kept_bytes as usize + work.unsynced.submission.writer.dir.len()
+        };
+        let bytes = self.tickets.iter().map(bytes).sum();
+        let mut builder = GroupBuilder::with_capacity(self.tickets.len(), bytes);
+
         for Ticket { work, .. } in &mut self.tickets {
             let unsynced = &mut work.unsynced;
             let entry = unsynced.entry.take().expect("its route is the journal");
             builder.add(&unsynced.submission.writer.dir, &entry.place, &entry.pieces);
         }
 
-        let tickets = self.unsynced().map(journaled).collect();
+        let tickets = self.tickets.iter().map(|ticket| &ticket.work.unsynced);
         journal.commit(builder, tickets).await
     }
 
@@ -119,20 +120,5 @@ impl Round {
             drop(work.unsynced);
             (work.done)(Err(failed.clone()));
         }
-    }
-
-    fn unsynced(&self) -> impl Iterator<Item = &Unsynced> {
-        self.tickets.iter().map(|ticket| &ticket.work.unsynced)
-    }
-}
-
-/// What the journal must sync for `ticket` later.
-fn journaled(ticket: &Unsynced) -> Journaled {
-    always!(ticket.files.len() == 1, "an entry is for one segment");
-    Journaled {
-        writer: ticket.submission.writer.clone(),
-        segment: ticket.files[0].clone(),
-        end: ticket.end.offset(),
-        bytes: ticket.kept_bytes,
     }
 }

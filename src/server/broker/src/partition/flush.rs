@@ -9,12 +9,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_log::names::rescue_id;
-use milena_log::{Log, LogError, Removal, SyncFailed, Unsynced};
+use milena_log::{Log, SyncFailed, Unsynced};
 use milena_probe::{always, buggify, sometimes};
 use milena_replica::Event;
 use milena_runtime::Lane;
-use milena_types::{Instant, LogEndOffset, Offset, Uuid};
+use milena_types::{Instant, LogEndOffset, Offset};
 
 use crate::partition::waiting_produces::Answers;
 use crate::partition::{Partition, State};
@@ -263,65 +262,6 @@ impl Partition {
                 }
             });
         }
-    }
-
-    /// Syncs and closes the log: every later append is rejected. Fails if something could not be
-    /// synced; then the log is not marked as synced.
-    pub(crate) async fn close(self: &Arc<Partition>) -> Result<(), String> {
-        let mut writer = self.writer.lock().await;
-        let Some(mut log) = writer.take() else {
-            return Ok(());
-        };
-
-        // all submissions must have ended before the log can be marked as synced
-        self.sync_everything(&mut log).await;
-
-        if self.directory().has_failed() {
-            let reason = self.directory().failed().await;
-            log.fence(reason.clone());
-            return Err(reason);
-        }
-
-        log.close()
-            .await
-            .map(drop)
-            .map_err(|error| format!("{}: {error}", self.name))
-    }
-
-    /// Deletes the log without syncing it, or sets it aside. Every later append is rejected, and the
-    /// name of its directory is free when this returns.
-    pub(crate) async fn remove(self: &Arc<Partition>, removal: Removal) -> Result<(), String> {
-        self.stop_leading().await;
-        let mut writer = self.writer.lock().await;
-        let Some(log) = writer.take() else {
-            return Ok(());
-        };
-
-        self.until_synced().await;
-        if self.directory().has_failed() {
-            // The next start deletes it if its topic is deleted, and otherwise sets it aside.
-            return Ok(());
-        }
-
-        self.directory().forget_log(&self.name.to_string());
-        let unique = self.runtime.entropy.uuid();
-        let removed = match removal {
-            Removal::Delete => log.delete(unique).await,
-            Removal::SetAside => Box::pin(self.keep_whole(log, rescue_id(unique))).await,
-        };
-        removed.map_err(|error| format!("{}: {error}", self.name))
-    }
-
-    async fn keep_whole(&self, log: Log, unique: Uuid) -> Result<(), LogError> {
-        let aside = log.set_aside(unique).await?;
-        self.directory().note_rescue(aside.clone());
-        tracing::error!(
-            partition = %self.name,
-            directory = self.directory().disk().path(),
-            "the replica has moved, but its whole log is kept as `{aside}`, because the records that \
-             only it has could not be taken out"
-        );
-        Ok(())
     }
 
     /// Syncs all records of `log`, also those that are not due, unless its directory fails.

@@ -4,6 +4,7 @@
 pub(crate) mod append;
 mod awaited_markers;
 pub(crate) mod batch_chunks;
+mod closing;
 pub(crate) mod condition;
 pub(crate) mod copying;
 pub(crate) mod counters;

@@ -13,6 +13,7 @@ use milena_probe::{always, reachable, sometimes};
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Disk, File, Open, io};
 
+use crate::files::remove_if_present;
 use crate::is_no_space;
 
 /// The name of the file. Kafka ignores unknown files at the root of a log directory.
@@ -164,10 +165,7 @@ impl Reserve {
         );
 
         // an incomplete reserve only wastes space
-        match self.disk.remove(RESERVE).await {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            _ => {}
-        }
+        remove_if_present(&self.disk, RESERVE).await?;
 
         if is_no_space(&error) {
             Ok(false)

@@ -73,35 +73,28 @@ impl JournalFile {
 
     /// The newer one of the intact copies; `None` if there is none.
     pub async fn read_header(&self) -> io::Result<Option<StoredHeader>> {
-        let mut newest: Option<StoredHeader> = None;
-        for position in [0, BLOCK] {
+        let mut intact = Vec::new();
+        for position in [BLOCK, 0] {
             let mut block = vec![0; BLOCK as usize];
             let len = self.file.read_up_to_at(position, &mut block).await?;
 
-            let header = match Header::decode(&block[..len]) {
-                Ok(header) => header,
-                Err(BadHeader::Damaged) => continue,
+            match Header::decode(&block[..len]) {
+                Ok(header) => intact.push((position, header)),
+                Err(BadHeader::Damaged) => {}
                 Err(BadHeader::Version(version)) => {
                     return Err(io::Error::other(format!(
                         "`{JOURNAL}` has version {version}, which only a later release can read"
                     )));
                 }
-            };
-            match &mut newest {
-                Some(known) if known.header.generation >= header.generation => {
-                    known.had_equal_copies = known.header == header;
-                }
-                _ => {
-                    newest = Some(StoredHeader {
-                        header,
-                        intact_copy: position,
-                        had_equal_copies: false,
-                    });
-                }
             }
         }
 
-        Ok(newest)
+        let newest = intact.iter().max_by_key(|(_, header)| header.generation);
+        Ok(newest.map(|&(intact_copy, header)| StoredHeader {
+            header,
+            intact_copy,
+            had_equal_copies: intact.len() == 2 && intact[0].1 == intact[1].1,
+        }))
     }
 
     /// Makes the file an empty journal. A crash may tear that: while no log has a marker, a journal

@@ -187,25 +187,25 @@ pub struct Entry {
     pub bytes: Bytes,
 }
 
-/// Encodes groups, one after the other, in memory that it uses again.
-#[derive(Default, Debug)]
+/// Encodes a group.
+#[derive(Debug)]
 pub struct GroupBuilder {
-    group: BytesMut,
-    largest_len: usize,
+    group: Vec<u8>,
 }
 
 impl GroupBuilder {
+    /// An empty group, with room for `entries` whose batches and names have `bytes` in all.
+    pub fn with_capacity(entries: usize, bytes: usize) -> GroupBuilder {
+        let len = GROUP_HEAD_LEN + entries * ENTRY_FIXED_LEN + bytes;
+        let mut group = Vec::with_capacity(len.next_multiple_of(BLOCK as usize));
+        group.put_bytes(0, GROUP_HEAD_LEN);
+        GroupBuilder { group }
+    }
+
     /// Adds an entry with the batches in `pieces`, for the log in `dir`.
     pub fn add(&mut self, dir: &str, place: &Place, pieces: &[Bytes]) {
         let len: usize = pieces.iter().map(Bytes::len).sum();
         let group = &mut self.group;
-        if group.is_empty() {
-            // Asking for more than is left moves back to the start of the buffer, which is still in
-            // the processor's cache.
-            let _ = group.try_reclaim(group.capacity() + 1);
-            group.put_bytes(0, GROUP_HEAD_LEN);
-        }
-
         group.put_u64(place.marker);
         group.put_slice(&place.topic_id.0);
         group.put_i32(place.leader_epoch.get());
@@ -219,26 +219,15 @@ impl GroupBuilder {
         for piece in pieces {
             group.put_slice(piece);
         }
-        self.largest_len = self.largest_len.max(group.len());
     }
 
-    /// The length that the group would have in the file; 0 if it has no entry.
+    /// The length that the group would have in the file.
     pub fn padded_len(&self) -> u64 {
         (self.group.len() as u64).next_multiple_of(BLOCK)
     }
 
-    /// About the bytes of memory that it keeps.
-    pub(crate) fn kept_bytes(&self) -> usize {
-        self.largest_len
-    }
-
-    /// Drops the entries.
-    pub fn clear(&mut self) {
-        self.group.clear();
-    }
-
-    /// The blocks of the group, which must have an entry. The builder is empty afterwards.
-    pub fn finish(&mut self, run: u64, sequence: u64, synced_below: u64) -> Bytes {
+    /// The blocks of the group.
+    pub fn finish(mut self, run: u64, sequence: u64, synced_below: u64) -> Bytes {
         let len = u32::try_from(self.group.len()).expect("the ring has no room for a larger group");
         let mut head = &mut self.group[..GROUP_HEAD_LEN];
         head.put_u32(GROUP_MAGIC);
@@ -250,7 +239,7 @@ impl GroupBuilder {
         set_checksum(&mut self.group);
 
         self.group.resize(self.padded_len() as usize, 0);
-        self.group.split().freeze()
+        self.group.into()
     }
 }
 
@@ -316,7 +305,7 @@ mod tests {
 
     #[test]
     fn a_group_reads_back_unless_any_of_its_bytes_has_changed() {
-        let mut builder = GroupBuilder::default();
+        let mut builder = GroupBuilder::with_capacity(2, 20);
         builder.add("orders-0", &PLACE, &["ab".into(), "c".into()]);
         builder.add("orders-1", &PLACE, &["d".into()]);
         let blocks = builder.finish(9, 5, 4);

@@ -13,13 +13,13 @@ use milena_types::Offset;
 
 use super::file::{JournalFile, StoredHeader, sync_or_fence};
 use super::format::{BLOCK, FIRST_GROUP, GROUP_LEN_MAX, GroupBuilder};
-use super::recover::{Recovered, recover};
+use super::recover::recover;
 use super::ring::Ring;
 use super::tail_memory::TailMemory;
 use super::{lost, marker};
 use crate::directory::submission::Registration;
 use crate::error::failed;
-use crate::{LogError, RecoveryPoints, is_no_space};
+use crate::{LogError, RecoveryPoints, Unsynced, is_no_space};
 
 /// The most logs that wait for a marker. One that is closed or truncated waits behind the others.
 const ADMISSIONS_MAX: usize = 512;
@@ -140,7 +140,7 @@ pub(super) enum Need {
 }
 
 /// Records of a log that are durable in the journal, but not in their segment.
-pub(crate) struct Journaled {
+pub(super) struct Journaled {
     pub writer: Arc<Registration>,
     pub segment: Arc<dyn File>,
     /// The offset after them.
@@ -183,21 +183,16 @@ impl Journal {
         points: &RecoveryPoints,
         config: JournalConfig,
     ) -> Result<Journal, LogError> {
-        let mut recovered = recover(disk, points, config.length_max()).await;
+        let replay_failed = || failed(disk.path(), "replaying its journal failed");
+        let mut lost = lost::read(disk).await.map_err(replay_failed())?;
+        let mut recovered = recover(points, config.length_max(), &mut lost).await;
 
         // a sync that failed for lack of space has fenced the directory, and is never repeated
         if points.fenced().is_none() && points.reserve().release_if_full(&recovered).await {
-            recovered = recover(disk, points, config.length_max()).await;
+            recovered = recover(points, config.length_max(), &mut lost).await;
         }
-        let Recovered { empty, lost } =
-            recovered.map_err(failed(disk.path(), "replaying its journal failed"))?;
+        let storage = recovered.map_err(replay_failed())?;
 
-        let storage = empty
-            .filter(|_| config.is_enabled)
-            .map(|(file, stored)| Storage {
-                file,
-                header: Mutex::new(stored),
-            });
         let state = State {
             phase: Phase::Unused,
             ring: Ring::new(FIRST_GROUP),
@@ -213,7 +208,7 @@ impl Journal {
             points: points.clone(),
             config,
             run: runtime.random_below(marker::FIRST_NUMBER_LIMIT) + 1,
-            storage,
+            storage: storage.filter(|_| config.is_enabled),
             state: runtime.shared(state),
             need_changed: Signal::new(),
             group_synced: Signal::new(),
@@ -308,8 +303,8 @@ impl Journal {
     /// false if there is no room. Only the committer calls this.
     pub(crate) async fn commit(
         &self,
-        builder: &mut GroupBuilder,
-        tickets: Vec<Journaled>,
+        builder: GroupBuilder,
+        tickets: impl Iterator<Item = &Unsynced>,
     ) -> io::Result<bool> {
         let began = self.0.runtime.clock.now();
         let len = builder.padded_len();
@@ -317,7 +312,6 @@ impl Journal {
         let position = ring.position_for(len).filter(|_| phase == Phase::InUse);
         let (Some(storage), Some(position)) = (&self.0.storage, position) else {
             reachable!("journal: it was full");
-            builder.clear();
             return Ok(false);
         };
 
@@ -351,12 +345,19 @@ impl Journal {
         self.change(|state| {
             state.ring.synced = state.ring.next;
             state.group_time = took;
-            for mut journaled in tickets {
-                let writer = journaled.writer.id;
+            for ticket in tickets {
+                always!(ticket.files.len() == 1, "an entry is for one segment");
+                let writer = &ticket.submission.writer;
 
                 // Earlier records are in the same segment, because a roll syncs the segments.
-                journaled.bytes += state.unsynced.get(&writer).map_or(0, |known| known.bytes);
-                state.unsynced.insert(writer, journaled);
+                let earlier = state.unsynced.get(&writer.id).map(|known| known.bytes);
+                let journaled = Journaled {
+                    writer: writer.clone(),
+                    segment: ticket.files[0].clone(),
+                    end: ticket.end.offset(),
+                    bytes: earlier.unwrap_or(0) + ticket.kept_bytes,
+                };
+                state.unsynced.insert(writer.id, journaled);
             }
         });
         self.0.group_synced.raise();

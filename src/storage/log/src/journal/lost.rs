@@ -10,6 +10,7 @@ use milena_runtime::{Disk, EntryKind, io};
 use super::file::JOURNAL;
 use super::marker::{GUARD, is_marker};
 use crate::files::checkpoint::{read_bytes_up_to, replace};
+use crate::files::remove_if_present;
 use crate::is_no_space;
 use crate::names::{is_deleted_dir, is_stray_dir};
 
@@ -79,7 +80,8 @@ pub(super) async fn forget_opened(disk: &Arc<dyn Disk>, lost: &BTreeSet<String>)
     }
 
     if unopened.is_empty() {
-        return remove(disk).await;
+        remove_if_present(disk, LOST_LOGS).await?;
+        return disk.sync_dir("").await;
     }
     match write(disk, &unopened).await {
         // the next start reports all of them again
@@ -99,13 +101,4 @@ async fn has_marker(disk: &Arc<dyn Disk>, dir: &str) -> io::Result<bool> {
 pub(super) async fn write(disk: &Arc<dyn Disk>, lost: &BTreeSet<String>) -> io::Result<()> {
     let text: String = lost.iter().flat_map(|name| [name, "\n"]).collect();
     replace(disk, LOST_LOGS, text.into_bytes()).await
-}
-
-/// Removes the file, durably.
-async fn remove(disk: &Arc<dyn Disk>) -> io::Result<()> {
-    match disk.remove(LOST_LOGS).await {
-        Ok(()) => disk.sync_dir("").await,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        Err(error) => Err(error),
-    }
 }

@@ -19,6 +19,7 @@ use milena_runtime::sync::oneshot;
 use milena_runtime::{Disk, Entry, Lane, Open, io};
 
 use super::Journal;
+use crate::files::remove_if_present;
 use crate::names::{join, segment_of};
 
 const SUFFIX: &str = ".journal.deleted";
@@ -103,10 +104,7 @@ pub(crate) async fn remove(disk: &Arc<dyn Disk>, dir: &str, number: u64) -> io::
 
 async fn remove_files(disk: &Arc<dyn Disk>, dir: &str, number: u64) -> io::Result<()> {
     for file in [witness_name(number), GUARD.to_owned(), name(number)] {
-        match disk.remove(&join(dir, &file)).await {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            removed => removed?,
-        }
+        remove_if_present(disk, &join(dir, &file)).await?;
     }
     Ok(())
 }

@@ -42,7 +42,6 @@ pub(crate) mod tail;
 mod tail_memory;
 mod upkeep;
 
-pub(crate) use handle::Journaled;
 pub use handle::{Journal, JournalConfig};
 pub use marker::{GUARD, is_marker, is_marker_file};
 pub use {file::JOURNAL, lost::LOST_LOGS};

@@ -2,43 +2,35 @@
 //! empty. A crash at any step leads to the same steps again.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use milena_probe::reachable;
-use milena_runtime::{Disk, Open, io};
+use milena_runtime::sync::Mutex;
+use milena_runtime::{Open, io};
 
-use super::file::{JOURNAL, JournalFile, StoredHeader};
+use super::file::{JOURNAL, JournalFile};
 use super::format::{BLOCK, Cursor, FIRST_GROUP, Header};
+use super::handle::Storage;
 use super::lost;
 use super::replay::{Groups, replay};
 use crate::{RecoveryPoints, is_no_space};
 
-/// A log directory whose segments have everything that its journal could give.
-pub(super) struct Recovered {
-    /// The empty journal. `None` if the disk has no space for a new one.
-    pub empty: Option<(JournalFile, StoredHeader)>,
-    /// The logs that may have lost records.
-    pub lost: BTreeSet<String>,
-}
-
-/// Recovers the directory on `disk`, in which no partition's log is open. A file that is longer
-/// than `length_max` is cut.
+/// Recovers the directory of `points`, in which no partition's log is open, and adds to the `lost` logs.
+/// Returns the empty journal, of at most `length_max` bytes; `None` if the disk has no space for one.
 pub(super) async fn recover(
-    disk: &Arc<dyn Disk>,
     points: &RecoveryPoints,
     length_max: u64,
-) -> io::Result<Recovered> {
-    let mut lost = lost::read(disk).await?;
-
+    lost: &mut BTreeSet<String>,
+) -> io::Result<Option<Storage>> {
+    let disk = points.disk();
     let file = match disk.reopen(JOURNAL, Open::Write).await {
         Ok(file) => JournalFile::new(file, points),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            return start_anew(disk, points, lost, "missing").await;
+            return start_anew(points, lost, "missing").await;
         }
         Err(error) => return Err(error),
     };
     let Some(mut stored) = file.read_header().await? else {
-        return start_anew(disk, points, lost, "damaged").await;
+        return start_anew(points, lost, "damaged").await;
     };
 
     let found_length = file.file.len().await?;
@@ -54,10 +46,8 @@ pub(super) async fn recover(
     // If the copies differ, an earlier start ended while it emptied the journal, and the disk may
     // still name the run.
     if stored.header == empty && stored.had_equal_copies && found_length == empty.length {
-        return Ok(Recovered {
-            empty: Some((file, stored)),
-            lost,
-        });
+        let header = Mutex::new(stored);
+        return Ok(Some(Storage { file, header }));
     }
 
     // The process may have been killed while it changed the header. The copy that counts must be on
@@ -74,12 +64,12 @@ pub(super) async fn recover(
         let cut_short = replay(disk, points, &mut groups).await?;
         if !cut_short.is_empty() {
             lost.extend(cut_short);
-            lost::write(disk, &lost).await?;
+            lost::write(disk, lost).await?;
         }
 
         if found_length < stored.header.length || groups.is_next_damaged().await? {
             reachable!("journal: a synced group was damaged");
-            lost::note_marked_logs(disk, &mut lost, "damaged").await?;
+            lost::note_marked_logs(disk, lost, "damaged").await?;
         }
     }
 
@@ -88,45 +78,38 @@ pub(super) async fn recover(
         .await?;
     file.file.set_len(empty.length).await?;
 
-    Ok(Recovered {
-        empty: Some((file, stored)),
-        lost,
-    })
+    let header = Mutex::new(stored);
+    Ok(Some(Storage { file, header }))
 }
 
 /// Replaces a journal that is `what`. If no log has a marker, nothing was lost: the directory is
 /// new, or comes from Apache Kafka or an earlier release. Looking for markers lists every log, so
 /// the file is created even if the journal is switched off.
 async fn start_anew(
-    disk: &Arc<dyn Disk>,
     points: &RecoveryPoints,
-    mut lost: BTreeSet<String>,
+    lost: &mut BTreeSet<String>,
     what: &str,
-) -> io::Result<Recovered> {
-    lost::note_marked_logs(disk, &mut lost, what).await?;
+) -> io::Result<Option<Storage>> {
+    lost::note_marked_logs(points.disk(), lost, what).await?;
 
-    let empty = match create(disk, points).await {
-        Ok(empty) => Some(empty),
+    match create(points).await {
         Err(error) if is_no_space(&error) => {
             tracing::warn!(
-                directory = disk.path(),
+                directory = points.disk().path(),
                 "no space for a journal: until the next start, each commit syncs its segments"
             );
-            None
+            Ok(None)
         }
-        Err(error) => return Err(error),
-    };
-    Ok(Recovered { empty, lost })
+        created => created.map(Some),
+    }
 }
 
-async fn create(
-    disk: &Arc<dyn Disk>,
-    points: &RecoveryPoints,
-) -> io::Result<(JournalFile, StoredHeader)> {
+async fn create(points: &RecoveryPoints) -> io::Result<Storage> {
+    let disk = points.disk();
     let file = JournalFile::new(disk.open(JOURNAL, Open::Write).await?, points);
-    let stored = file.reset().await?;
+    let header = Mutex::new(file.reset().await?);
 
     // otherwise each start after a power loss would search all logs for markers again
     disk.sync(&file.file).await?;
-    Ok((file, stored))
+    Ok(Storage { file, header })
 }

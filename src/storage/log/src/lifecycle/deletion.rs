@@ -15,7 +15,7 @@ use milena_types::{Offset, TopicId, TopicName, Uuid};
 use super::create::{holds_bytes, is_of_creation};
 use crate::directory::deletion_queue::Deletion;
 use crate::error::failed;
-use crate::files::partition_metadata;
+use crate::files::{partition_metadata, remove_if_present};
 use crate::journal::{GUARD, JOURNAL, LOST_LOGS};
 use crate::names::{
     CLEANER_OFFSETS, DELETED_DIR_SUFFIX, HIGH_WATERMARKS, LOG_STARTS, META_PROPERTIES,
@@ -159,10 +159,9 @@ async fn rename_and_forget(
     suffix: &'static str,
 ) -> Result<String, LogError> {
     // Kafka also loads deleted and stray logs, and no later start would remove their guard.
-    match disk.remove(&join(dir, GUARD)).await {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-        removed => removed.map_err(failed(dir, "removing its guard failed"))?,
-    }
+    remove_if_present(disk, &join(dir, GUARD))
+        .await
+        .map_err(failed(dir, "removing its guard failed"))?;
 
     let last_name = last_name_of(dir, unique, suffix);
     disk.rename(dir, &last_name)

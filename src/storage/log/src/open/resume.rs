@@ -7,6 +7,7 @@ use milena_runtime::io;
 use milena_types::Offset;
 
 use crate::files::checkpoint::read_bytes_up_to;
+use crate::files::remove_if_present;
 use crate::names::{join, resume_point_file};
 use crate::open::Opener;
 use crate::producers::Producers;
@@ -60,7 +61,7 @@ impl Opener<'_> {
                 _ if self.only_inspects() => {}
                 _ => {
                     tracing::info!(path, "the resume point is torn or outdated, and is removed");
-                    snapshots::remove(self.disk, &path).await?;
+                    remove_if_present(self.disk, &path).await?;
                     points.remove(&end);
                 }
             }

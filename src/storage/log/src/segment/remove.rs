@@ -5,6 +5,7 @@ use std::sync::Arc;
 use milena_runtime::{Disk, io};
 use milena_types::Offset;
 
+use crate::files::remove_if_present;
 use crate::names::{SegmentFile, join, segment_file};
 
 /// Removes a segment's files, the batches last, so that there are never index files without
@@ -15,10 +16,7 @@ pub(crate) async fn remove_segment(
     base: Offset,
 ) -> io::Result<()> {
     for kind in SegmentFile::BESIDE.into_iter().chain([SegmentFile::Log]) {
-        match disk.remove(&join(dir, &segment_file(base, kind))).await {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            _ => {}
-        }
+        remove_if_present(disk, &join(dir, &segment_file(base, kind))).await?;
     }
     Ok(())
 }

@@ -10,6 +10,7 @@ use milena_runtime::{Disk, File, Open, io};
 use milena_types::{Offset, ProducerId};
 
 use crate::ReadError;
+use crate::files::remove_if_present;
 use crate::names::{SegmentFile, join, segment_file};
 
 /// The size of an entry: version, producer id, three offsets.
@@ -113,10 +114,7 @@ impl TxnIndex {
     /// Removes the file of the segment at `base`, if it exists.
     pub async fn remove(disk: &Arc<dyn Disk>, dir: &str, base: Offset) -> io::Result<()> {
         let path = join(dir, &segment_file(base, SegmentFile::TxnIndex));
-        match disk.remove(&path).await {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            _ => Ok(()),
-        }
+        remove_if_present(disk, &path).await
     }
 
     /// Uses the existing file of the segment from `base` to `end`; `None` if there is none. The

@@ -17,6 +17,7 @@ use milena_runtime::{Open, io};
 use milena_types::Offset;
 
 use super::snapshots;
+use crate::files::remove_if_present;
 use crate::names::{join, resume_point_file};
 use crate::read::walk::Walk;
 use crate::resume_point::{Fingerprint, ResumePoint};
@@ -152,7 +153,7 @@ impl Log {
     ) -> io::Result<()> {
         for end in self.resume_points.clone() {
             if is_obsolete(end) {
-                snapshots::remove(&self.disk, &join(&self.dir, &resume_point_file(end))).await?;
+                remove_if_present(&self.disk, &join(&self.dir, &resume_point_file(end))).await?;
                 self.resume_points.remove(&end);
             }
         }

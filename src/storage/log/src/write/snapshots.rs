@@ -18,6 +18,7 @@ use milena_types::{Offset, Timestamp};
 
 use crate::Log;
 use crate::files::checkpoint::read_bytes_up_to;
+use crate::files::remove_if_present;
 use crate::names::{SegmentFile, join, segment_file};
 use crate::producers::{BadSnapshot, Producers};
 
@@ -44,7 +45,7 @@ pub(crate) async fn write(
     ] {
         let path = join(dir, &segment_file(offset, kind));
         let Some(content) = content else {
-            remove(disk, &path).await?;
+            remove_if_present(disk, &path).await?;
             continue;
         };
 
@@ -161,7 +162,7 @@ pub(crate) async fn secure(
 /// ([`remove_batches`]).
 pub(crate) async fn remove_at(disk: &Arc<dyn Disk>, dir: &str, offset: Offset) -> io::Result<()> {
     let path = join(dir, &segment_file(offset, SegmentFile::Snapshot));
-    remove(disk, &path).await
+    remove_if_present(disk, &path).await
 }
 
 /// Removes the `.batches` at `offset`, whose snapshot was removed durably before.
@@ -171,15 +172,7 @@ pub(crate) async fn remove_batches(
     offset: Offset,
 ) -> io::Result<()> {
     let path = join(dir, &segment_file(offset, SegmentFile::Batches));
-    remove(disk, &path).await
-}
-
-/// Removes the file at `path`, if there is one.
-pub(crate) async fn remove(disk: &Arc<dyn Disk>, path: &str) -> io::Result<()> {
-    match disk.remove(path).await {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => Ok(()),
-    }
+    remove_if_present(disk, &path).await
 }
 
 /// The snapshots that a log with segments at `bases` does not need, as in Kafka: those without a

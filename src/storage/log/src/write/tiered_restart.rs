@@ -22,6 +22,7 @@ use crate::audit::LogStep;
 use crate::epochs::LeaderEpochs;
 use crate::error::failed;
 use crate::files::listing::{list, of_kind};
+use crate::files::remove_if_present;
 use crate::names::{LEADER_EPOCH_CHECKPOINT, SegmentFile, join, restart_epochs_file, segment_of};
 use crate::producers::Producers;
 use crate::segment::remove::{remove_segment, remove_segments};
@@ -132,6 +133,6 @@ async fn finish(disk: &Arc<dyn Disk>, dir: &str, at: Offset) -> io::Result<()> {
 }
 
 async fn forget(disk: &Arc<dyn Disk>, dir: &str, at: Offset) -> io::Result<()> {
-    snapshots::remove(disk, &join(dir, &restart_epochs_file(at))).await?;
+    remove_if_present(disk, &join(dir, &restart_epochs_file(at))).await?;
     disk.sync_dir(dir).await
 }
