@@ -39,14 +39,14 @@ impl Round {
         let bytes = self.tickets.iter().map(bytes).sum();
         let mut builder = GroupBuilder::with_capacity(self.tickets.len(), bytes);
 
+        let mut tickets = Vec::with_capacity(self.tickets.len());
         for Ticket { work, .. } in &mut self.tickets {
             let unsynced = &mut work.unsynced;
             let entry = unsynced.entry.take().expect("its route is the journal");
             builder.add(&unsynced.submission.writer.dir, &entry.place, &entry.pieces);
+            tickets.push(&*unsynced);
         }
-
-        let tickets = self.tickets.iter().map(|ticket| &ticket.work.unsynced);
-        journal.commit(builder, tickets).await
+        journal.commit(builder, &tickets).await
     }
 
     /// Syncs the files, and then the directories that contain them.

@@ -1,5 +1,6 @@
 //! The journal's file, and the two copies of its header.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -32,7 +33,11 @@ pub(super) async fn sync_or_fence(
     let writes = join_all(tails.into_iter().map(Tail::write_with_next_sync)).await;
     let writes = io::Result::<Vec<_>>::from_iter(writes).inspect_err(fence)?;
 
-    let files = Vec::from_iter(files.iter().map(Tail::file_behind).cloned());
+    let files = if writes.is_empty() {
+        Cow::Borrowed(files)
+    } else {
+        Cow::from_iter(files.iter().map(Tail::file_behind).cloned())
+    };
     for result in points.disk().sync_many(&files).await {
         result.inspect_err(fence)?;
     }

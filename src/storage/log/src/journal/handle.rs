@@ -304,7 +304,7 @@ impl Journal {
     pub(crate) async fn commit(
         &self,
         builder: GroupBuilder,
-        tickets: impl Iterator<Item = &Unsynced>,
+        tickets: &[&Unsynced],
     ) -> io::Result<bool> {
         let began = self.0.runtime.clock.now();
         let len = builder.padded_len();

@@ -14,7 +14,7 @@ use crate::producers::Producers;
 use crate::resume_point::ResumePoint;
 use crate::segment::{Segment, SegmentIndex};
 use crate::write::resume_points::last_batch;
-use crate::write::snapshots::{self, SNAPSHOT_MAX};
+use crate::write::snapshots::SNAPSHOT_MAX;
 use crate::{OFFSET_MAX, ReadError};
 
 /// What the resume points of a segment say.

@@ -16,7 +16,6 @@ use milena_probe::{buggify, reachable};
 use milena_runtime::{Open, io};
 use milena_types::Offset;
 
-use super::snapshots;
 use crate::files::remove_if_present;
 use crate::names::{join, resume_point_file};
 use crate::read::walk::Walk;
