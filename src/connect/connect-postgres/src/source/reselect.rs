@@ -3,13 +3,12 @@
 //! which no consumer has them.
 
 use milena_connect_api::Result;
-use milena_runtime::Runtime;
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 
 use super::pgoutput::{Cell, Tuple};
 use super::publication::Readable;
 use super::table::Table;
-use super::visibility;
+use super::visibility::Visibility;
 use crate::connection::Connection;
 use crate::frame::Failure;
 use crate::qualified;
@@ -17,7 +16,7 @@ use crate::qualified;
 /// The present text of each column that `new` lacks, by position. Empty if the row has been
 /// deleted, has changed its key again or has left the row filter, which later events say.
 pub async fn missing_values(
-    runtime: &Runtime,
+    visibility: &mut Visibility,
     connection: &mut Connection,
     table: &Table,
     readable: &Readable<'_>,
@@ -46,7 +45,7 @@ pub async fn missing_values(
         conditions.push(format!("{} = {}", name(column), escape_literal(text)));
     }
 
-    visibility::wait_for_rows(runtime, connection, xid).await?;
+    visibility.wait_for_rows(connection, xid).await?;
 
     // A row has an empty string for NULL, so each value comes with the count of its nulls.
     let list: Vec<String> = missing

@@ -16,9 +16,9 @@ use super::position::Position;
 use super::publication::Publication;
 use super::settings::Settings;
 use super::table::Table;
+use super::visibility::Visibility;
 use super::{
     BATCH_BYTES, POLL_TIME, catalog, now_micros, partitions, recent_defaults, reselect, slot,
-    visibility,
 };
 use crate::connection::{Connection, READ_BYTES};
 use crate::frame::{self, Failure, Frame};
@@ -62,6 +62,7 @@ pub struct Stream {
     changes: Changes,
     /// As they were last seen. The catalog forgets a dropped table before its last rows are read.
     keys: catalog::Keys,
+    visibility: Visibility,
     elapsed: Box<dyn Fn() -> Duration + Send + Sync>,
     received: Lsn,
     confirmed: Lsn,
@@ -119,6 +120,7 @@ impl Stream {
             publication,
             changes: Changes::new(settings.clone(), events, position),
             keys,
+            visibility: Visibility::new(runtime),
             elapsed: Box::new(move || clock.now().since(started)),
             received: 0,
             confirmed: 0,
@@ -276,8 +278,9 @@ impl Stream {
         {
             self.publication.refresh(catalog, &self.settings).await?;
             let readable = self.publication.readable(oid);
-            found = reselect::missing_values(&self.runtime, catalog, table, &readable, xid, &new)
-                .await?;
+            let visibility = &mut self.visibility;
+            found =
+                reselect::missing_values(visibility, catalog, table, &readable, xid, &new).await?;
         }
 
         // The new binding has a shorter lifetime, so that it can borrow from `found`.
@@ -297,7 +300,9 @@ impl Stream {
         let table = if settings.captures(&relation.schema, &relation.name)? {
             let xid = self.changes.output.place.xid;
             if let Some(xid) = xid {
-                visibility::wait_for_definition(&self.runtime, catalog, xid, oid).await?;
+                self.visibility
+                    .wait_for_definition(catalog, xid, oid)
+                    .await?;
             }
 
             let key = self.keys.entry(oid).or_default();

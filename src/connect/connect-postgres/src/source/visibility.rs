@@ -9,41 +9,68 @@ use crate::connection::Connection;
 use crate::frame::Result;
 
 const PAUSE: Duration = Duration::from_millis(100);
-/// The standby that the transaction waits for may be this connector.
+/// The standby that the transaction waits for may be this connector, so the wait has a limit.
 const ATTEMPTS: u32 = 100;
 
-/// Waits for the rows of the transaction `xid`.
-pub async fn wait_for_rows(runtime: &Runtime, connection: &mut Connection, xid: u32) -> Result<()> {
-    let locks = format!("SELECT true FROM pg_locks WHERE transactionid = '{xid}' AND granted");
-    wait_for_release(runtime, connection, &locks).await
+pub struct Visibility {
+    runtime: Runtime,
+    /// The last transaction that has reached the limit. Waiting again for each of its tables could
+    /// outlast the server's `wal_sender_timeout`.
+    given_up: Option<u32>,
 }
 
-/// Waits for the transaction `xid` if it has created, altered or indexed the table `oid`.
-pub async fn wait_for_definition(
-    runtime: &Runtime,
-    connection: &mut Connection,
-    xid: u32,
-    oid: u32,
-) -> Result<()> {
-    let locks = format!(
-        "SELECT true FROM pg_locks own JOIN pg_locks other USING (virtualtransaction) \
-         WHERE own.transactionid = '{xid}' AND own.granted AND other.relation = {oid} \
-         AND other.mode IN ('AccessExclusiveLock', 'ShareLock')"
-    );
-    wait_for_release(runtime, connection, &locks).await
-}
-
-/// A transaction releases its `locks` after it has become visible.
-async fn wait_for_release(
-    runtime: &Runtime,
-    connection: &mut Connection,
-    locks: &str,
-) -> Result<()> {
-    for _ in 0..ATTEMPTS {
-        if connection.query(locks).await?.is_empty() {
-            break;
+impl Visibility {
+    pub fn new(runtime: &Runtime) -> Visibility {
+        Visibility {
+            runtime: runtime.clone(),
+            given_up: None,
         }
-        runtime.sleep(PAUSE).await;
     }
-    Ok(())
+
+    /// Waits for the rows of the transaction `xid`.
+    pub async fn wait_for_rows(&mut self, catalog: &mut Connection, xid: u32) -> Result<()> {
+        let locks = format!("SELECT true FROM pg_locks WHERE transactionid = '{xid}' AND granted");
+        self.wait_for_release(catalog, xid, &locks).await
+    }
+
+    /// Waits for the transaction `xid` if it has created, altered or indexed the table `oid`.
+    pub async fn wait_for_definition(
+        &mut self,
+        catalog: &mut Connection,
+        xid: u32,
+        oid: u32,
+    ) -> Result<()> {
+        let locks = format!(
+            "SELECT true FROM pg_locks own JOIN pg_locks other USING (virtualtransaction) \
+             WHERE own.transactionid = '{xid}' AND own.granted AND other.relation = {oid} \
+             AND other.mode IN ('AccessExclusiveLock', 'ShareLock')"
+        );
+        self.wait_for_release(catalog, xid, &locks).await
+    }
+
+    /// A transaction releases its `locks` after it has become visible.
+    async fn wait_for_release(
+        &mut self,
+        catalog: &mut Connection,
+        xid: u32,
+        locks: &str,
+    ) -> Result<()> {
+        if self.given_up == Some(xid) {
+            return Ok(());
+        }
+
+        for _ in 0..ATTEMPTS {
+            if catalog.query(locks).await?.is_empty() {
+                return Ok(());
+            }
+            self.runtime.sleep(PAUSE).await;
+        }
+
+        self.given_up = Some(xid);
+        tracing::warn!(
+            "Other sessions still cannot see transaction {xid}, which probably waits for a \
+             synchronous standby; its events may lack large values, and the key of a new table"
+        );
+        Ok(())
+    }
 }
