@@ -69,6 +69,37 @@ def test_a_short_network_fault_costs_no_record_that_only_the_leader_has(server: 
         leader.link.close()
 
 
+@pytest.mark.parametrize("acks", [-1, 1])
+def test_a_leader_that_is_alone_in_its_isr_is_replaced_only_if_no_record_is_lost(acks: int) -> None:
+    port = free_port()
+    short_lag = {"replica.lag.time.max.ms": 2000}
+    first = {**short_lag, "advertised.listeners": f"PLAINTEXT://127.0.0.1:{port}"}
+    with Brokers(programs.milena(), nodes=3, settings=lambda node: first if node == 1 else short_lag) as cluster:
+        leader = Node(cluster)
+        with relay(port, cluster.ports[1]):
+            cluster.until_listed(1, 2, 3)
+            cluster.create([1, 2, 3], min_isr=2)
+            cluster.write(range(1))
+            cluster.until_in_sync(1, 2, 3)
+
+        with closing(leader.link):
+            time.sleep(2 * POLL_SECONDS)
+            refusals = leader.produce("t", batch("alone"), acks=acks, timeout=100)
+            assert bool(refusals) == (acks == -1)
+            if refusals:
+                cluster.until_in_sync(2, 3)
+                return
+
+            # This outlasts the patience with a leader whose followers are still in its ISR.
+            until("it is sidelined", lambda: "this broker is sidelined" in cluster.log(1))
+            time.sleep(13)
+            assert cluster.partition()["LeaderId"] == 1
+
+        with relay(port, cluster.ports[1]):
+            cluster.until_in_sync(1, 2, 3)
+            until("it is committed", lambda: "alone" in cluster.milena("consume", "t", "--from", "beginning", "--exit", "--json"))
+
+
 @pytest.mark.parametrize("remedy", ["none", "restart", "move"])
 def test_a_long_network_fault_sets_aside_what_only_the_leader_has(remedy: str) -> None:
     port = free_port()
@@ -114,6 +145,8 @@ def test_a_move_keeps_set_aside_files_that_a_crash_has_left_inside_the_log() -> 
         (volume / ".milena-sidelined-epochs").write_text("0\n1\nt 0 0\n")
         (volume / "t-0/00000000000000000001.log.aside").write_text("alone")
         cluster.start(1)
+        cluster.wait(1)
+        cluster.until_listed(1, 2, 3)
         cluster.until_in_sync(1, 2, 3)
 
         assert not cluster.reassign([2, 3])

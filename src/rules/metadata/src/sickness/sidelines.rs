@@ -9,7 +9,7 @@ use milena_probe::sometimes;
 use milena_types::{Instant, NodeId, PartitionIndex, TopicId};
 
 use super::diagnosis::{Report, Reports, diagnose};
-use super::messages::{Sickness, Sidelined, Symptoms, Verdict};
+use super::messages::{LeaderClaim, Sickness, Sidelined, Symptoms, Verdict};
 use super::restarts::{Comeback, Restarts};
 use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS};
 
@@ -198,10 +198,18 @@ impl Sidelines {
     /// Whether a sidelined `leader` keeps a partition for now, because its successor could lack
     /// records that it has acknowledged alone.
     pub(crate) fn spares(&self, leader: NodeId, topic: TopicId, index: PartitionIndex) -> bool {
-        // It sets those records aside only if it knows that it is sidelined, which its claims show.
-        let Some(has_lone_records) = self.has_lone_records(leader, topic, index) else {
-            return true;
+        let symptoms = match self.reports.get(&leader.get()) {
+            Some(report) if report.symptoms.acknowledges_alone => &report.symptoms,
+            _ => return false,
         };
+
+        // It sets those records aside only if it knows that it is sidelined, which its claims show.
+        if symptoms.claims.is_empty() {
+            return true;
+        }
+
+        let claim = self.claim(leader, topic, index);
+        let has_lone_records = claim.is_some_and(|claim| !claim.is_replicated);
 
         let may_pass = |case: &Case| match case.sidelined.sickness {
             Sickness::Recovering => true,
@@ -215,38 +223,24 @@ impl Sidelines {
         has_lone_records && own.all(may_pass)
     }
 
-    /// Whether the followers cannot reach `leader`, and lack nothing that it has acknowledged.
-    pub(crate) fn is_cut_off_without_lone_records(
-        &self,
-        leader: NodeId,
-        topic: TopicId,
-        index: PartitionIndex,
-    ) -> bool {
-        let is_cut_off = |case: &Sidelined| {
-            case.broker == leader.get() && case.sickness == Sickness::Unreachable
-        };
-        self.current.iter().any(is_cut_off)
-            && self.has_lone_records(leader, topic, index) == Some(false)
+    /// Whether `leader` is sidelined for its broken links.
+    pub(crate) fn is_cut_off(&self, leader: NodeId) -> bool {
+        self.current
+            .iter()
+            .any(|case| case.broker == leader.get() && case.sickness == Sickness::Unreachable)
     }
 
-    /// Whether `leader` has acknowledged records that only it has. `None` until it has said so.
-    fn has_lone_records(
+    /// What the last heartbeat of a sidelined `leader` has said about a partition.
+    pub(crate) fn claim(
         &self,
         leader: NodeId,
         topic: TopicId,
         index: PartitionIndex,
-    ) -> Option<bool> {
-        let claims = match self.reports.get(&leader.get()) {
-            Some(report) if report.symptoms.acknowledges_alone => &report.symptoms.claims,
-            _ => return Some(false),
-        };
-        if claims.is_empty() {
-            return None;
-        }
-
+    ) -> Option<LeaderClaim> {
+        let claims = &self.reports.get(&leader.get())?.symptoms.claims;
         let key = (topic.0, index.get());
         let found = claims.binary_search_by_key(&key, |claim| (claim.topic, claim.partition));
-        Some(found.is_ok_and(|position| !claims[position].is_replicated))
+        found.ok().map(|position| claims[position])
     }
 
     /// How many replicas the leaders of `topic` need in their ISRs. In a cluster without eligible

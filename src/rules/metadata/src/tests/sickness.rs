@@ -351,20 +351,26 @@ fn a_leader_that_is_cut_off_hands_over_so_that_a_third_replica_can_catch_up() {
 
 #[test]
 fn a_leader_that_is_cut_off_and_alone_in_its_isr_hands_over_to_an_eligible_replica() {
-    let cut_off = |leader| [leader, CannotReach(&[1]), CannotReach(&[1])];
+    let cut_off = [Well, CannotReach(&[1]), CannotReach(&[1])];
     let cases = [
-        (cut_off(Well), 2),
-        // Nobody knows how many records it has acknowledged alone.
-        (cut_off(AcknowledgesAlone), 1),
+        (cut_off, Some(true), 2),
+        (cut_off, Some(false), 1),
+        // An earlier release makes no claim.
+        (cut_off, None, 1),
         // The others can catch up with it first.
-        ([Full, Well, Well], 1),
+        ([Full, Well, Well], Some(true), 1),
     ];
 
-    for (health, leader) in cases {
+    for (health, is_replicated, leader) in cases {
         let mut world = World::of_three();
         assert_eq!(world.set_isr("t", &[1]), 0);
         world.live(20, health);
-        assert_eq!(world.leader_and_isr(), (leader, vec![leader]), "{health:?}");
+
+        let mut own = symptoms(1, health[0]);
+        own.claims = Vec::from_iter(is_replicated.map(|is| world.claim("t", is)));
+        world.report(1, &own);
+        let case = (health, is_replicated);
+        assert_eq!(world.leader_and_isr(), (leader, vec![leader]), "{case:?}");
     }
 }
 

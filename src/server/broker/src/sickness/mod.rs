@@ -313,18 +313,25 @@ impl SicknessWatch {
     /// The partitions that this broker leads, and that another one could take over. Each is prepared
     /// for that.
     fn claims(&self) -> Vec<LeaderClaim> {
+        let snapshot = self.metadata.snapshot_now();
         let mut claims = Vec::new();
-        for hosted in self.metadata.snapshot_now().hosted.values() {
+        for hosted in snapshot.hosted.values() {
             let Hosted::Online(partition) = hosted else {
                 continue;
             };
 
+            let id = partition.id;
+            let registered = snapshot.image.partition(id.topic_id, id.partition);
+            let has_eligible = registered.is_some_and(|registered| !registered.elr.is_empty());
             let standing = partition.standing();
-            if standing.leads.is_some_and(|(_, isr)| isr.len() > 1) {
+            if standing
+                .leads
+                .is_some_and(|(_, isr)| isr.len() > 1 || has_eligible)
+            {
                 partition.expect_replacement();
                 claims.push(LeaderClaim {
-                    topic: partition.id.topic_id.0,
-                    partition: partition.id.partition.get(),
+                    topic: id.topic_id.0,
+                    partition: id.partition.get(),
                     epoch: standing.leader_epoch.get(),
                     is_replicated: !partition.has_appended_alone(),
                 });

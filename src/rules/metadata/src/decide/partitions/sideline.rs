@@ -109,12 +109,17 @@ fn without_sidelined(
 
     // A leader that is cut off may have removed its followers before it was found sick. They cannot
     // return by catching up with it, so an eligible one takes over, as if the leader were fenced.
+    // Records that it has acknowledged alone could be hours of writes, so it keeps such a partition.
+    let claim = sidelines.claim(leader, topic.id, index);
+    let has_no_lone_records = claim
+        .is_some_and(|claim| claim.is_replicated && claim.epoch == partition.leader_epoch.get());
     let remember_eligible = image.feature(ELIGIBLE_LEADER_REPLICAS) > 0;
     let is_successor = |id: &NodeId| can_lead(*id) && !partition.unconfirmed().contains(id);
     let elects_eligible = remember_eligible
         && partition.isr == [leader]
         && partition.elr.iter().any(is_successor)
-        && sidelines.is_cut_off_without_lone_records(leader, topic.id, index);
+        && sidelines.is_cut_off(leader)
+        && has_no_lone_records;
 
     let can_hand_over = is_leader_sick && (serving > 0 || elects_eligible) && would_help;
     if is_needed && !can_hand_over {
