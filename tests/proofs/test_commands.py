@@ -37,6 +37,7 @@ RUST_TESTS = {
     "found-plans": "FOUND_PLANS_PART=all cargo test --profile=campaign --package=milena-sim --test=suite found::",
     "portable": "MILENA_PORTABLE=1 cargo test --package=milena --test=binary -- kcat:: stored_data::",
     "differential": "cargo test --manifest-path fuzz/Cargo.toml -p milena-differential -- --nocapture",
+    "healing-plan": "HEALING_TOPICS=100 cargo test --profile=campaign -p milena-healing-rules ::a_hundred_brokers -- --nocapture",
     "kafka-directories": "cargo test --profile=campaign -p milena --test beside_kafka directories:: -- --test-threads=1",
     "kafka-quorum": "cargo test --profile=campaign -p milena --test beside_kafka quorum::",
     "siege": "cargo test --profile=campaign -p milena --test beside_kafka siege:: -- --show-output",
@@ -86,7 +87,6 @@ MEASUREMENTS = {
     "partitions": "tests/run-python tests/bench/partitions.py {milena}",
     "many-partitions": "tests/run-python tests/bench/many_partitions.py {milena}",
     "hundred-brokers": "cargo bench -p milena-metadata --bench hundred_brokers",
-    "healing-plan": "HEALING_TOPICS=100 cargo test --profile=campaign -p milena-healing-rules a_hundred_brokers -- --nocapture",
     "speed": "tests/run-python tests/bench/speed.py {milena} --no-fsync",
     "tls-cost": "tests/run-python tests/proofs/security/bench.py {milena}",
     "rebalance-pause": "tests/run-python tests/bench/rebalance_pause.py {milena}",
@@ -124,9 +124,10 @@ def test_in_rust(command: str) -> None:
         command = command.replace("--profile=campaign", "")
 
     # Cargo succeeds if a filter names tests that were renamed.
-    if "::" in command:
+    if filters := [word for word in command.split() if "::" in word]:
         listing = f"{command} --list" if " -- " in command else f"{command} -- --list"
-        assert ": test" in subprocess.check_output(listing, shell=True, text=True), "the filter selects no test"
+        names = subprocess.check_output(listing, shell=True, text=True)
+        assert [word for word in filters if word not in names] == [], "these filters select no test"
     subprocess.run(command, shell=True, check=True)
 
 

@@ -42,7 +42,8 @@ usage: cargo xtask <tool>
   qualify [SECTION…]   longer tests and benchmarks; --help lists them, and other options go to pytest
     --from SEED        sets the first seed of the campaigns
     --part K/N         runs every Nth proof of correctness, beginning with number K, from 0
-    --binaries FOLDER  tests the `milena` and the `sim` in that folder, instead of optimised builds";
+    --binaries FOLDER  tests the `milena` and the `sim` in that folder, instead of optimised builds;
+                       tests in Rust then use the unoptimised build of the checkout";
 
 fn main() -> ExitCode {
     // Checkouts that share a target directory can share this program, so the folder that

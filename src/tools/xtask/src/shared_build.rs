@@ -59,7 +59,14 @@ pub fn problems(root: &Path, crates: &[Crate]) -> Vec<String> {
     }
 
     let mut problems = Vec::from_iter(found.into_values());
+    let config = std::fs::read_to_string(root.join(".cargo/config.toml")).unwrap_or_default();
     for alias in ALIASES {
+        if !config.contains(&format!("{alias} --")) {
+            problems.push(format!(
+                "no alias in .cargo/config.toml selects `{alias}`; change {} too",
+                file!()
+            ));
+        }
         problems.extend(linked_only_elsewhere(root, alias));
     }
     problems
