@@ -77,6 +77,17 @@ pub(super) async fn check(nodes: &Nodes, users: &Users, skips: &[Skip]) -> Falli
             ages.producers_found = world.now();
         }
         nodes.restart(skip.restart).await?;
+
+        // This does not wait for the periodic tasks, which would remove old producers again.
+        if world.now() - ages.producers_found > DAY + MARGIN {
+            let verdict = match Kind::Producers.count(&users.reconnect()).await? {
+                0 => Ok(()),
+                back => Err(format!(
+                    "a restart has brought {back} expired producers back"
+                )),
+            };
+            nodes.judge.check(&EXPIRY, verdict);
+        }
         check_all(nodes, users, &ages, " and a restart").await?;
     }
     Ok(())
