@@ -15,6 +15,12 @@ use crate::RecoveryPoints;
 /// The name of the file. Kafka ignores unknown files at the root of a log directory.
 pub const JOURNAL: &str = ".milena-journal";
 
+pub(super) struct Storage {
+    pub file: JournalFile,
+    /// Held during each piece of upkeep.
+    pub header: Mutex<StoredHeader>,
+}
+
 /// Writes the tails among `files`, and syncs all. The caller has their turn (rule 5). A failure fences
 /// the directory, and after that nothing is synced.
 pub(super) async fn sync_or_fence(

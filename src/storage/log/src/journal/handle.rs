@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use milena_metrics::{Metric, Report};
 use milena_probe::{always, reachable, sometimes};
-use milena_runtime::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
+use milena_runtime::sync::{OwnedSemaphorePermit, Semaphore};
 use milena_runtime::{Disk, File, Runtime, Shared, Signal, io};
 use milena_types::Offset;
 
-use super::file::{JournalFile, StoredHeader, sync_or_fence};
+use super::file::{Storage, sync_or_fence};
 use super::format::{BLOCK, FIRST_GROUP, GROUP_LEN_MAX, GroupBuilder};
 use super::recover::recover;
 use super::ring::Ring;
@@ -97,12 +97,6 @@ pub(super) struct Parts {
     pub marker_places: Semaphore,
     admissions: Arc<Semaphore>,
     lost: BTreeSet<String>,
-}
-
-pub(super) struct Storage {
-    pub file: JournalFile,
-    /// Held during each piece of upkeep.
-    pub header: Mutex<StoredHeader>,
 }
 
 pub(super) struct State {

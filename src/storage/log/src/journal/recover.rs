@@ -7,9 +7,8 @@ use milena_probe::reachable;
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Open, io};
 
-use super::file::{JOURNAL, JournalFile};
+use super::file::{JOURNAL, JournalFile, Storage};
 use super::format::{BLOCK, Cursor, FIRST_GROUP, Header};
-use super::handle::Storage;
 use super::lost;
 use super::replay::{Groups, replay};
 use crate::{RecoveryPoints, is_no_space};

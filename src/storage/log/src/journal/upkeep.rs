@@ -8,9 +8,9 @@ use bytes::Bytes;
 use milena_probe::{always, buggify, reachable, sometimes};
 use milena_runtime::io;
 
-use super::file::StoredHeader;
+use super::file::{Storage, StoredHeader};
 use super::format::{BLOCK, Cursor, FIRST_GROUP, Header};
-use super::handle::{Journal, Need, Phase, State, Storage};
+use super::handle::{Journal, Need, Phase, State};
 use super::ring::Ring;
 use crate::directory::submission::Registration;
 use crate::{RESERVE_BYTES, is_no_space};
