@@ -77,14 +77,14 @@ public class Golden {
             Compression.of(to).build(), false, (byte) 2, TimestampType.CREATE_TIME, Long.MAX_VALUE, 3_600_000L, 9,
             org.apache.kafka.storage.internals.log.AppendOrigin.CLIENT)
             .validateMessagesAndAssignOffsets(
-                org.apache.kafka.common.utils.PrimitiveRef.ofLong(1000L),
+                org.apache.kafka.common.utils.internals.PrimitiveRef.ofLong(1000L),
                 new org.apache.kafka.storage.internals.log.LogValidator.MetricsRecorder() {
                     public void recordInvalidMagic() { }
                     public void recordInvalidOffset() { }
                     public void recordInvalidSequence() { }
                     public void recordInvalidChecksums() { }
                     public void recordNoKeyCompactedTopic() { }
-                }, org.apache.kafka.common.utils.BufferSupplier.NO_CACHING);
+                }, org.apache.kafka.common.utils.internals.BufferSupplier.NO_CACHING);
         write(folder, "stored-" + from.name + "-as-" + to.name, stored.validatedRecords());
     }
 
