@@ -25,6 +25,7 @@ mod settings;
 mod shared_topics;
 mod sickness;
 mod spread;
+mod steps;
 mod storage;
 mod subject;
 mod tiering;
@@ -103,7 +104,8 @@ pub fn draw_focused(seed: u64, nodes: u16, focus: Focus) -> Plan {
     }
 
     if let Some(subject) = focus.subject() {
-        let mut plan = draw_subject(seed, nodes, subject, None);
+        let with_steps = steps::instead_of(subject, seed, focus);
+        let mut plan = draw_subject(seed, nodes, with_steps.as_ref().unwrap_or(subject), None);
         match focus {
             Focus::Replication => sickness::add_sickness(&mut plan, sickness::OF_REPLICATION),
             Focus::Queues => lossy_queue::add_lossy_queue(&mut plan),
@@ -135,11 +137,13 @@ fn with_variations(mut plan: Plan) -> Plan {
     if is_of_brokers && !is_corrupted {
         settings::add_unsafe_modes(&mut plan);
         shared_topics::share_topics(&mut plan);
+        steps::add_steps(&mut plan);
         limits::add_near_limits(&mut plan);
         limits::add_provocations(&mut plan);
         healing::add_healing(&mut plan);
     }
-    if !is_corrupted {
+    // A drill compares its copy with topics and groups that nobody deletes.
+    if !is_corrupted && !plan.has_steps() {
         precautions::add_precautions(&mut plan);
     }
 

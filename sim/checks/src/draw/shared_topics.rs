@@ -24,7 +24,7 @@ pub(super) fn share_topics(plan: &mut Plan) {
     // Transactions need their offsets, and queues their group coordinator.
     let may_lose_offsets =
         plan.offsets_expire() || plan.knobs.iter().any(|knobs| knobs.has(REPLICAS));
-    if !random.chance(SHARED) || may_lose_offsets {
+    if !random.chance(SHARED) || may_lose_offsets || plan.has_steps() {
         return;
     }
 

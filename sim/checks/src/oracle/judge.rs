@@ -6,10 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use milena_broker::{CoordinatorStep, Leadership};
-use milena_types::Offset;
+use milena_types::{Offset, TopicIdPartition};
 use milena_world::{Node, World};
 
-use super::state::written::Written;
+use super::direct::LEDGER;
+use super::model::ledger::Ledger;
 use super::state::{AUDIT, Audit};
 use super::storage::acknowledged_lost;
 use super::{ORACLES, Oracle, Rule};
@@ -67,6 +68,9 @@ pub struct Judge {
     world: World,
     state: Arc<Mutex<State>>,
     counts: Arc<Mutex<Counts>>,
+    ledger: Arc<Mutex<Ledger>>,
+    /// What the faults of the plan may destroy.
+    damage: Damage,
 }
 
 /// Rules that do not hold for the files and replies of a corrupted replica. The other replicas
@@ -124,6 +128,8 @@ impl Judge {
             world: world.clone(),
             state: Arc::new(Mutex::new(state)),
             counts: counts.clone(),
+            ledger: Arc::default(),
+            damage,
         }
     }
 
@@ -171,12 +177,20 @@ impl Judge {
     pub(crate) fn audit(&self, cluster: &Cluster) {
         let judge = self.clone();
         let mut coordinators = CoordinatorAudit::new(cluster);
-        let mut written = Written::default();
         let may_hold_copies = cluster.is_site();
+
+        // A copy has the topic ids of its source, and other leader epochs.
+        let ledger = if may_hold_copies {
+            Arc::default()
+        } else {
+            self.ledger.clone()
+        };
 
         self.world.add_auditor(
             &cluster.node_machines(),
             move |node, state: &dyn Any, step: &dyn Any| {
+                let mut ledger = ledger.lock().unwrap_or_else(PoisonError::into_inner);
+                let written = &mut ledger.written;
                 if let Some((log, step)) = state.downcast_ref().zip(step.downcast_ref()) {
                     written.follow(log, step);
                     if may_hold_copies {
@@ -193,7 +207,7 @@ impl Judge {
                     node,
                     state,
                     step,
-                    written: &written,
+                    written,
                 };
                 let mut counts = judge.counts.lock().unwrap_or_else(PoisonError::into_inner);
                 if let Some((rule, message)) = judge.with(|state| state.audit(&audit, &mut counts))
@@ -214,6 +228,21 @@ impl Judge {
         if let Some((rule, message)) = broken {
             self.world.fail(rule.id, message);
         }
+    }
+
+    /// Lets `check` hold an answer against all that leaders have written.
+    pub(crate) fn check_ledger(&self, check: impl FnOnce(&mut Ledger) -> Result<(), String>) {
+        if !LEDGER.holds_in(self.damage) {
+            return;
+        }
+        let result = check(&mut self.ledger.lock().unwrap_or_else(PoisonError::into_inner));
+        self.check(&LEDGER, result);
+    }
+
+    /// The offset after the last acknowledgement that [`Judge::check_ledger`] has seen.
+    pub(crate) fn acknowledged_end(&self, id: TopicIdPartition) -> Offset {
+        let ledger = self.ledger.lock().unwrap_or_else(PoisonError::into_inner);
+        ledger.acknowledged_end(id)
     }
 
     /// Takes an observation made on `node`.

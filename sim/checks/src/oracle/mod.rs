@@ -14,6 +14,7 @@ mod history;
 mod judge;
 mod leaders;
 mod metadata;
+mod model;
 mod produce;
 pub(crate) mod progress;
 mod queue;
@@ -31,6 +32,7 @@ mod trimmed;
 pub use judge::{Counts, Judge};
 pub use rule::{ALWAYS, Rule, UNLESS_CORRUPTED, UNLESS_DISKS_LOST, WITHIN_PROMISES};
 pub(crate) use security::is_denial;
+pub(crate) use state::written::batches_in;
 pub use state::{Audit, Verdict};
 pub(crate) use tier::is_cleaned_up;
 
@@ -131,8 +133,8 @@ oracles! {
     transaction::all_or_nothing,
     transaction::exactly_once,
     transaction::stable_offset,
-    cause::transaction,
-    cause::group,
+    model::transactions,
+    model::innocents,
     cause::share,
     cause::sequence,
     cause::out_of_range,
@@ -151,9 +153,9 @@ oracles! {
     group::member_polls,
     group::missed_by_group,
     group::committed_offset,
-    group::offset_expiry,
+    model::offsets,
     group::coordinator_state,
-    group::zombies,
+    model::zombies,
     queue::one_holder,
     queue::final_states,
     queue::delivery_counts,

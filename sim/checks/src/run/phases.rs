@@ -37,7 +37,7 @@ use crate::plan::drills::OF_OPERATORS;
 use crate::plan::topics::COMPACTED;
 use crate::plan::{Damage, DataLoss, Fault, Last, Plan, PlanPartition, ReaderKind};
 use crate::probes::HEARTBEAT_LEFT_OUT;
-use crate::workload::operation::strain;
+use crate::workload::operation::{steps, strain};
 use crate::workload::{
     RunContext, companion, create_topics, epoch_of_first, perform, probe, produce, read, read_all,
     read_back, read_lives, replicas, report_epochs, report_files, show_configs, show_topics,
@@ -417,6 +417,7 @@ async fn check_all(
     check_queues(context, plan).await?;
     check_lossy_queue(context, plan).await?;
     read_compacted(context, plan).await?;
+    read_after_steps(context, plan).await?;
     read_reborn(context).await?;
     check_security(context, plan).await?;
 
@@ -573,6 +574,26 @@ async fn replace_leader(
     member.end_downtime();
     let what = "a node does not serve after it was replaced as leader";
     until_serving(context, what).await
+}
+
+/// Requires that the transactions of the operation `steps` end, and that its topics can be read.
+async fn read_after_steps(context: &RunContext, plan: &Plan) -> Result<(), String> {
+    if !plan.has_steps() {
+        return Ok(());
+    }
+
+    let (runtime, _) = last_client(context);
+    let world = &context.cluster.world;
+    let deadline = world.now() + TIMEOUT;
+    while let Err(what) = steps::read_everything(context, &runtime).await {
+        if world.now() >= deadline {
+            return Err(format!(
+                "{what} within {TIMEOUT:?} after all faults were repaired"
+            ));
+        }
+        world.sleep(STATE_INTERVAL).await;
+    }
+    Ok(())
 }
 
 /// Requires that all replicas become equal, byte for byte, and that no other node keeps a copy.

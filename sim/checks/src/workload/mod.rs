@@ -20,8 +20,9 @@ use std::time::Duration;
 use milena_client::{Client, ClientConfig, HostPort};
 use milena_rpc::RpcClient;
 use milena_runtime::{Lane, Runtime};
-use milena_types::NodeId;
-use milena_wire::Request;
+use milena_types::{ErrorCode, NodeId};
+use milena_wire::messages::find_coordinator_request::FindCoordinatorRequest;
+use milena_wire::{Request, Str};
 
 pub(crate) use context::{MemberKey, RunContext};
 pub(crate) use group_state::{replayed, told};
@@ -38,6 +39,10 @@ pub(crate) use read::{PAUSE_AFTER_REPAIR, epoch_of_first, read};
 pub(crate) use topics::{create_topics, show_topics};
 
 use crate::plan::{PORT, Plan, PlanPartition};
+
+// Kafka's numbers of the kinds of coordinators.
+const GROUP_KEY: i8 = 0;
+const TRANSACTION_KEY: i8 = 1;
 
 /// A connection to the leader of `tp` according to a broker, or to any broker if it is unknown.
 pub(crate) async fn leader(
@@ -60,6 +65,32 @@ pub(crate) async fn leader(
     } else {
         client.connection(leader).await.ok()
     }
+}
+
+/// The coordinator of a group or a transactional id according to any broker, and a connection to it.
+async fn find_coordinator(client: &Client, key_type: i8, key: &str) -> Option<(NodeId, RpcClient)> {
+    let request = FindCoordinatorRequest {
+        key_type,
+        coordinator_keys: vec![Str::copy_from(key)],
+        ..Default::default()
+    };
+
+    let reply = call_any_broker(client, &request).await?;
+    let found = reply.coordinators.into_iter().next()?;
+    if found.error_code != ErrorCode::None.code() {
+        return None;
+    }
+
+    let node = NodeId(found.node_id);
+    let connection = match client.connection(node).await {
+        Ok(connection) => connection,
+        Err(_) => {
+            // the client may not know the brokers yet
+            client.list_topics().await.ok()?;
+            client.connection(node).await.ok()?
+        }
+    };
+    Some((node, connection))
 }
 
 /// Sends `request` to any broker, once. `None` if there is no response.

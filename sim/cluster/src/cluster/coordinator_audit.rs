@@ -1,18 +1,15 @@
 //! The auditor of all coordinators. It remembers every record that they write, so that a loaded
-//! state can be compared with the whole history, and it reports comparisons and removed offsets to
-//! the judge.
+//! state can be compared with the whole history, and it reports these comparisons to the judge.
 
 use std::collections::BTreeMap;
 
 use milena_broker::{CoordinatorEntry, CoordinatorStep, Leadership};
-use milena_types::internal_topics::CONSUMER_OFFSETS;
 use milena_types::{LeaderEpoch, Offset};
 use milena_world::Node;
 
 use super::Cluster;
-use super::removed_offsets::{records_in, removed_by, use_of};
 use super::share_traffic::released;
-use crate::observation::{Observation, OfCoordinator, RemovedOffset};
+use crate::observation::{Observation, OfCoordinator};
 use crate::plan::queues::{self, Queue};
 
 /// Follows the steps of all coordinators of a cluster.
@@ -69,12 +66,6 @@ impl CoordinatorAudit {
             }
             CoordinatorStep::Writes(entries) => {
                 if let Some(log) = self.logs.get_mut(leadership) {
-                    if leadership.partition.starts_with(CONSUMER_OFFSETS) {
-                        for removed in removals(&host, log, entries) {
-                            report(OfCoordinator::Removes(removed));
-                            host.did("checked the removal of an offset");
-                        }
-                    }
                     log.extend_from_slice(entries);
                 }
 
@@ -111,35 +102,4 @@ impl CoordinatorAudit {
         };
         Some(self.logs.get(&writer)?.get(..end.get() as usize)?.to_vec())
     }
-}
-
-/// The offsets that the group coordinator on `host` removes if it adds `entries` to `log`.
-fn removals(
-    host: &Cluster,
-    log: &[CoordinatorEntry],
-    entries: &[CoordinatorEntry],
-) -> Vec<RemovedOffset> {
-    let keys = removed_by(entries);
-    if keys.is_empty() {
-        return Vec::new();
-    }
-    let Some(runtime) = host.node.runtime() else {
-        return Vec::new();
-    };
-
-    let records = records_in(log);
-    let mut removed = Vec::new();
-    for key in keys {
-        if let Some(used) = use_of(&key, &records) {
-            removed.push(RemovedOffset {
-                group: key.group,
-                topic: key.topic,
-                partition: key.partition,
-                at: host.world.now(),
-                wall: runtime.now().wall,
-                used,
-            });
-        }
-    }
-    removed
 }

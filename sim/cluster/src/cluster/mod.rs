@@ -17,7 +17,6 @@ mod login;
 mod metadata_reader;
 mod partition_changes;
 mod recovery_points;
-mod removed_offsets;
 mod scripted;
 mod served;
 mod services;

@@ -14,7 +14,7 @@ use milena_types::Offset;
 use milena_world::DiskControl;
 
 use crate::plan::PlanPartition;
-use crate::plan::topics::RECREATED_TOPICS;
+use crate::plan::topics::{OF_STEPS, RECREATED_TOPICS};
 
 /// The length of a batch before its records.
 const BATCH_HEADER: usize = 61;
@@ -59,6 +59,7 @@ fn is_recreated(dir: &str) -> bool {
         .strip_prefix('t')
         .and_then(|rest| rest.split('-').next()?.parse::<u16>().ok());
     topic.is_some_and(|topic| topic >= RECREATED_TOPICS)
+        || OF_STEPS.iter().any(|name| dir.starts_with(name))
 }
 
 /// The segments of a log. The result of a compaction counts instead of the segments that it

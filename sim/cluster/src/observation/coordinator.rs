@@ -1,5 +1,8 @@
 //! Observations about the coordinators of groups and transactions. Values only.
 
+// The deprecated items below name each other.
+#![allow(deprecated)]
+
 use std::fmt;
 use std::time::Duration;
 
@@ -21,12 +24,14 @@ pub enum OfCoordinator {
         /// The first difference.
         difference: String,
     },
-    /// It writes the record that removes a committed offset.
+    /// It removes a committed offset.
+    #[deprecated = "nothing reports this; `offset-expiry` sees the decision itself"]
     Removes(RemovedOffset),
 }
 
 /// A committed offset that a coordinator removes.
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[deprecated = "nothing reports this"]
 pub struct RemovedOffset {
     /// Its group.
     pub group: Str,
@@ -44,6 +49,7 @@ pub struct RemovedOffset {
 
 /// How a group uses a committed offset.
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[deprecated = "nothing reports this"]
 pub struct OffsetUse {
     /// When it was committed.
     pub committed_at: Timestamp,

@@ -36,6 +36,7 @@ pub use access::{
 };
 pub use admin::OfAdmin;
 pub use companion::{OfCompanion, QueryResult, SchemaVersion, StreamsOutput, Updates};
+#[allow(deprecated)]
 pub use coordinator::{OfCoordinator, OffsetUse, RemovedOffset};
 pub use group::{
     DescribedMember, GroupState, MemberId, OfGroup, OfHeartbeats, OfMember, OfRegister,

@@ -33,6 +33,8 @@ pub const MOVE_REPLICA: &str = "move-replica";
 pub const REASSIGN: &str = "reassign";
 /// The operation that deletes a topic and creates it again.
 pub const RECREATE_TOPIC: &str = "recreate-topic";
+/// The operation that draws single requests.
+pub const STEPS: &str = "steps";
 /// The operation that removes a voter and adds it again.
 pub const VOTERS: &str = "voters";
 
@@ -70,6 +72,11 @@ impl Plan {
     /// Whether the nodes serve metrics and health, because a client asks for them.
     pub fn is_monitored(&self) -> bool {
         self.acts.iter().any(|act| act.kind == MONITOR)
+    }
+
+    /// Whether clients draw single requests, for which they need every kind of coordinator.
+    pub fn has_steps(&self) -> bool {
+        self.acts.iter().any(|act| act.kind == STEPS)
     }
 
     /// Whether the active controller moves replicas by itself.

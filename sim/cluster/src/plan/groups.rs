@@ -62,6 +62,7 @@ impl Plan {
         self.has_groups()
             || self.has_transactions()
             || self.has_share_groups()
+            || self.has_steps()
             || self.is_secured()
             || !self.services.is_empty()
     }

@@ -446,6 +446,7 @@ impl Plan {
             || dir.starts_with(drills::BACKUPS_TOPIC)
             || companions::is_of_companion(dir)
             || dir.starts_with(transactions::STATE_TOPIC)
+            || dir.starts_with(topics::OF_STEPS[0])
             || dir == transactions::KEYED.to_string()
             || self.is_compacted_queue(dir)
             || cleaned_partitions().any(|partition| partition.to_string() == dir)

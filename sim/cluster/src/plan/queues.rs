@@ -306,7 +306,7 @@ impl Plan {
     /// Adds the properties that share groups need, unless `text` has them. Kafka's shortest lock
     /// lasts as long as a whole run.
     pub(super) fn with_queue_properties(&self, mut text: String) -> String {
-        if !self.has_share_groups() {
+        if !self.has_share_groups() && !self.has_steps() {
             return text;
         }
 

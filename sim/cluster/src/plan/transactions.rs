@@ -102,6 +102,7 @@ impl Plan {
     pub(super) fn with_transaction_properties(&self, mut text: String) -> String {
         if !self.has_transactions()
             && !self.has_share_groups()
+            && !self.has_steps()
             && self.services.is_empty()
             && !self.is_copied()
         {

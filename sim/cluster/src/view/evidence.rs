@@ -43,7 +43,10 @@ impl View {
             }
         }
 
-        events.extend(self.refused_request(message, end));
+        if let Some(request) = self.refused_request(message, end) {
+            events.insert(request);
+            events.extend(self.earlier_copies(request, message));
+        }
 
         let places = self.places(&mentions, &mentioning);
         for (partition, offset) in &places {
@@ -186,9 +189,9 @@ impl View {
     /// run before the reply is an event.
     fn refused_request(&self, message: &str, end: usize) -> Option<usize> {
         let header = |moment: &Moment| Vec::from_iter(moment.detail.split(' ').take(2)).join(" ");
-        self.moments[..end]
-            .iter()
-            .rposition(|moment| moment.kind == "request-in" && message.starts_with(&header(moment)))
+        self.moments[..end].iter().rposition(|moment| {
+            moment.kind == "request-in" && message.contains(&format!("{} ", header(moment)))
+        })
     }
 
     /// The first and the last time that the request `index` had arrived before, if `message` is

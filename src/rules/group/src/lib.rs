@@ -31,6 +31,7 @@ mod tests;
 mod text;
 mod typed_record;
 mod unreplicated;
+mod view;
 
 pub use cluster::{Client, Cluster, FixedCluster, TopicInfo, hash_topic};
 pub use decision::{GroupsOutcome, Job, Token};
@@ -40,3 +41,4 @@ pub use request::{Caller, Reply, Request, StreamsHeartbeatReply};
 pub use settings::Settings;
 pub use share::{StateAction, StateChange, StateReport};
 pub use summary::{GroupSummary, Summary, TopicOffsets};
+pub use view::{GroupView, MemberView, Protocol, Stage};

@@ -3,6 +3,8 @@
 //! Such a group keeps its hard state in a [`Recorded`](crate::recorded::Recorded) value, which
 //! changes only by records.
 
+use std::collections::BTreeMap;
+
 use milena_types::{ErrorCode, Instant};
 use milena_wire::Str;
 use milena_wire::group_record::GroupRecord;
@@ -10,6 +12,7 @@ use milena_wire::messages::offset_commit_request::OffsetCommitRequest;
 
 use crate::classic::Subscriptions;
 use crate::decision::Decision;
+use crate::view::MemberView;
 
 /// The types of groups beside the classic one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -47,6 +50,8 @@ pub(crate) trait Membership {
     fn state(&self) -> &'static str;
     fn has_members(&self) -> bool;
     fn member_count(&self) -> usize;
+    /// The members by their ids, for the simulator.
+    fn member_views(&self) -> BTreeMap<Str, MemberView>;
     /// The group epoch, which rises with each rebalance.
     fn epoch(&self) -> i32;
     /// Takes a record of the log. After a compaction, records come in any order.

@@ -49,7 +49,9 @@ pub use controller::port::{ControllerPort, NoController};
 pub use log_directories::LogDirectories;
 pub use log_directories::log_directory::{LogDirectory, Role};
 pub use metrics::ControllerDisk;
-pub use milena_coordinator::{CoordinatorStep, Entry as CoordinatorEntry, Leadership};
+pub use milena_coordinator::{
+    CoordinatorStep, Decision, Entry as CoordinatorEntry, Leadership, Occasion,
+};
 pub use mirror_status::MirrorStatus;
 pub use partition::copying::Expected;
 pub use partition::read::Readable;

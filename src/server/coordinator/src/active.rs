@@ -9,7 +9,7 @@ use milena_probe::{always, sometimes};
 use milena_runtime::sync::oneshot;
 use milena_types::{ErrorCode, Instant, Offset};
 
-use crate::audit::{CoordinatorStep, Shadow};
+use crate::audit::{CoordinatorStep, Occasion, Shadow};
 use crate::batches::{Batches, DECISION_BYTES_MAX, SHARED_BYTES_MAX, check_size, entry_size};
 use crate::inbox::Call;
 use crate::load::Loaded;
@@ -46,6 +46,8 @@ pub(crate) struct Active<R: Rules> {
     shadow: Option<Shadow<R>>,
     /// The offset after the last record that the core contains.
     position: Offset,
+    /// The high watermark when replies were last released.
+    committed: Offset,
     /// The records that are applied and not appended yet.
     batches: Batches,
     /// The offset of the first of them.
@@ -78,6 +80,7 @@ impl<R: Rules> Active<R> {
             core: loaded.core,
             shadow,
             position: loaded.end,
+            committed: Offset::ZERO,
             batches: Batches::new(settings.compression),
             unappended: loaded.end,
             next_token: 0,
@@ -91,7 +94,7 @@ impl<R: Rules> Active<R> {
     /// Lets the core begin to serve.
     pub(crate) fn activate(&mut self, now: Now) -> Result<(), LogError> {
         let outcome = self.rules.activate(&mut self.core, now);
-        self.apply_own(outcome, now)
+        self.apply_own(Occasion::Activation, outcome, now)
     }
 
     /// The state, with all decisions so far.
@@ -139,24 +142,18 @@ impl<R: Rules> Active<R> {
 
         let only_writes = self.rules.only_writes(&request);
         let answers_at_once = R::answers_at_once(&self.core, &request);
-        let mut outcome = self.core.decide(token, request, now);
-        if answers_at_once {
-            always!(outcome.records.is_empty(), "a read writes nothing");
-            for (token, reply) in outcome.replies.drain(..) {
-                if let Some(answer) = self.waiting.remove(&token) {
-                    // It still waits for `release`, which checks that this node leads.
-                    self.replies.push_front(PendingReply {
-                        position: Offset::ZERO,
-                        deadline: now.monotonic,
-                        reply,
-                        answer,
-                    });
-                }
-            }
-        }
+        let is_audited = self.shadow.is_some();
+        let occasion = is_audited.then(|| Occasion::Request(token, request.clone()));
+        let outcome = self.core.decide(token, request, now);
 
         match self.encode(&outcome.records, is_atomic) {
-            Ok(entries) => self.apply(outcome, &entries, is_atomic, now),
+            Ok(entries) => {
+                let mut outcome = self.apply(occasion, outcome, &entries, is_atomic, now);
+                if answers_at_once {
+                    self.answer_at_once(&mut outcome, now);
+                }
+                self.keep_until_commit(outcome, now);
+            }
             Err(reason) => {
                 sometimes!("a request was refused because its records cannot be written");
                 tracing::warn!(
@@ -171,6 +168,7 @@ impl<R: Rules> Active<R> {
                 if !only_writes {
                     return Err(LogError::Unavailable(reason));
                 }
+                self.show(occasion, Outcome::<R>::nothing(), now);
             }
         }
 
@@ -190,9 +188,10 @@ impl<R: Rules> Active<R> {
             let made_progress =
                 !outcome.records.is_empty() || self.core.next_deadline() != Some(deadline);
             always!(made_progress, "nothing was due at a deadline");
-            self.apply_own(outcome, now)?;
+            self.apply_own(Occasion::Deadline, outcome, now)?;
         }
 
+        self.show(Some(Occasion::Rest), Outcome::<R>::nothing(), now);
         Ok(())
     }
 
@@ -234,6 +233,7 @@ impl<R: Rules> Active<R> {
         );
 
         let committed = log.committed()?;
+        self.committed = committed;
         R::set_high_watermark(&mut self.core, committed);
         while let Some(first) = self
             .replies
@@ -300,16 +300,29 @@ impl<R: Rules> Active<R> {
     }
 
     /// Applies a decision that no request asked for.
-    fn apply_own(&mut self, outcome: Outcome<R>, now: Now) -> Result<(), LogError> {
+    fn apply_own(
+        &mut self,
+        occasion: Occasion<Request<R>>,
+        outcome: Outcome<R>,
+        now: Now,
+    ) -> Result<(), LogError> {
         let entries = self
             .encode(&outcome.records, false)
             .map_err(LogError::Unavailable)?;
-        self.apply(outcome, &entries, false, now);
+        let outcome = self.apply(Some(occasion), outcome, &entries, false, now);
+        self.keep_until_commit(outcome, now);
         Ok(())
     }
 
-    /// Applies the records of a decision, and keeps its replies until the commit.
-    fn apply(&mut self, outcome: Outcome<R>, entries: &[Entry], is_atomic: bool, now: Now) {
+    /// Applies the records of `outcome`, and gives it back. Only the simulator needs the `occasion`.
+    fn apply(
+        &mut self,
+        occasion: Option<Occasion<Request<R>>>,
+        outcome: Outcome<R>,
+        entries: &[Entry],
+        is_atomic: bool,
+        now: Now,
+    ) -> Outcome<R> {
         always!(
             entries.len() == outcome.records.len(),
             "each record takes one offset of the log"
@@ -324,6 +337,41 @@ impl<R: Rules> Active<R> {
         }
         self.batches.add(entries, is_atomic, now.wall);
 
+        self.show(occasion, outcome, now)
+    }
+
+    /// Shows the simulator a decision whose records are applied, and gives its outcome back.
+    fn show(
+        &self,
+        occasion: Option<Occasion<Request<R>>>,
+        outcome: Outcome<R>,
+        now: Now,
+    ) -> Outcome<R> {
+        let Some((shadow, occasion)) = self.shadow.as_ref().zip(occasion) else {
+            return outcome;
+        };
+        let is_committed = self.position <= self.committed;
+        shadow.show_decision(&self.core, occasion, now, is_committed, outcome)
+    }
+
+    /// Takes the replies out of `outcome`. They still wait for `release`, which checks that this node
+    /// leads.
+    fn answer_at_once(&mut self, outcome: &mut Outcome<R>, now: Now) {
+        always!(outcome.records.is_empty(), "a read writes nothing");
+        for (token, reply) in outcome.replies.drain(..) {
+            if let Some(answer) = self.waiting.remove(&token) {
+                self.replies.push_front(PendingReply {
+                    position: Offset::ZERO,
+                    deadline: now.monotonic,
+                    reply,
+                    answer,
+                });
+            }
+        }
+    }
+
+    /// Keeps the replies and the jobs of a decision until its records are committed.
+    fn keep_until_commit(&mut self, outcome: Outcome<R>, now: Now) {
         let deadline = now.monotonic.after(self.settings.commit_timeout);
         for (token, reply) in outcome.replies {
             // requests that need no reply have no sender

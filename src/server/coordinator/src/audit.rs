@@ -3,16 +3,17 @@
 //! After each round of decisions, the live state must be that of a second core, which only gets the
 //! records, through their encoded form. So whenever a fault strikes, a successor can load what was
 //! served. The simulator compares that second core with all records ever written, also those that
-//! compaction has removed.
+//! compaction has removed. It also gets each [`Decision`], and judges it against a model of Kafka.
 
+use std::any::Any;
 use std::sync::Arc;
 
-use milena_machine::Decide;
+use milena_machine::{Decide, Now};
 use milena_probe::audit;
 use milena_types::{LeaderEpoch, Offset};
 
 use crate::load::Loaded;
-use crate::rules::{Entry, Rules};
+use crate::rules::{Entry, Outcome, Request, Rules, Token};
 
 /// The partition and the leader epoch in which a coordinator lives.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -45,6 +46,35 @@ pub enum CoordinatorStep {
     Displaced,
     /// It serves another state than its entries add up to.
     Differs(String),
+}
+
+/// What a core has decided. `audit!` shows it with the state after its records.
+pub struct Decision<Request, Outcome> {
+    /// The coordinator.
+    pub leadership: Leadership,
+    /// Why it has decided.
+    pub occasion: Occasion<Request>,
+    /// The time on its node's clocks.
+    pub now: Now,
+    /// Whether it knows that all its records so far are committed.
+    pub is_committed: bool,
+    /// What [`Rules::surroundings`] gives at that time.
+    pub surroundings: Box<dyn Any>,
+    /// The records, replies and jobs.
+    pub outcome: Outcome,
+}
+
+/// Why a core decides.
+#[derive(Debug)]
+pub enum Occasion<Request> {
+    /// It begins to serve.
+    Activation,
+    /// It gets a request.
+    Request(Token, Request),
+    /// One of its deadlines has passed.
+    Deadline,
+    /// It has done all that is due, and so decides nothing.
+    Rest,
 }
 
 /// The second core of a coordinator that is audited.
@@ -100,6 +130,27 @@ impl<R: Rules> Shadow<R> {
         {
             self.show(CoordinatorStep::Differs(difference));
         }
+    }
+
+    /// Shows `outcome` with the `live` state that has its records, and gives it back.
+    pub(crate) fn show_decision(
+        &self,
+        live: &R::Core,
+        occasion: Occasion<Request<R>>,
+        now: Now,
+        is_committed: bool,
+        outcome: Outcome<R>,
+    ) -> Outcome<R> {
+        let decision = Decision {
+            leadership: self.leadership.clone(),
+            occasion,
+            now,
+            is_committed,
+            surroundings: self.rules.surroundings(),
+            outcome,
+        };
+        audit!(R::shown(live), decision);
+        decision.outcome
     }
 
     /// Shows the second core after `step`.

@@ -31,7 +31,7 @@ use milena_runtime::sync::oneshot;
 use milena_runtime::{Lane, Runtime};
 use milena_types::ErrorCode;
 
-pub use audit::{CoordinatorStep, Leadership};
+pub use audit::{CoordinatorStep, Decision, Leadership, Occasion};
 pub use inbox::CALLS_WAITING_MAX;
 use inbox::{Call, Inbox};
 pub use log::{History, Log, LogError};

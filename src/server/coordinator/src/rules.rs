@@ -66,6 +66,11 @@ pub trait Rules: Sized + Send + Sync + 'static {
         core
     }
 
+    /// The settings and metadata that decisions work with. Only called in the simulator.
+    fn surroundings(&self) -> Box<dyn Any> {
+        Box::new(())
+    }
+
     /// Starts a job. The records of its decision are committed. A job that reports to the core
     /// sends its requests to `coordinator`, and ends when that is stopped.
     fn start(&self, job: Job<Self>, coordinator: &Coordinator<Self>);

@@ -5,12 +5,8 @@ use std::time::Duration;
 
 use milena_batch::{BatchBuilder, Compression};
 use milena_metadata::Image;
-use milena_types::internal_topics::CONSUMER_OFFSETS;
 use milena_types::{
     ErrorCode, NodeId, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp, Uuid,
-};
-use milena_wire::messages::add_partitions_to_txn_request::{
-    AddPartitionsToTxnRequest, AddPartitionsToTxnTopic,
 };
 use milena_wire::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use milena_wire::messages::delete_records_request::{
@@ -22,8 +18,6 @@ use milena_wire::messages::fetch_response::{FetchResponse, FetchableTopicRespons
 use milena_wire::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
-use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
-use milena_wire::messages::init_producer_id_response::InitProducerIdResponse;
 use milena_wire::messages::partition_record::PartitionRecord;
 use milena_wire::messages::produce_request::{
     PartitionProduceData, ProduceRequest, TopicProduceData,
@@ -32,20 +26,14 @@ use milena_wire::messages::produce_response::{
     PartitionProduceResponse, ProduceResponse, TopicProduceResponse,
 };
 use milena_wire::messages::topic_record::TopicRecord;
-use milena_wire::messages::update_features_request::UpdateFeaturesRequest;
 use milena_wire::metadata_record::MetadataRecord;
 use milena_wire::{Records, Request, Str, encode};
 
-use crate::observation::{Call, Observation, OfCoordinator, Reply};
+use crate::observation::{Call, Observation, Reply};
 use crate::oracle::history::fires_in;
 use crate::plan::Plan;
 
 pub(crate) const OK: ErrorCode = ErrorCode::None;
-/// The versions of EndTxn for the two versions of transactions.
-pub(super) const V1: i16 = 4;
-pub(super) const V2: i16 = 5;
-/// The timeout of transactions.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) const TOPIC: &str = "t0";
 
 const ID: &str = "x";
@@ -55,7 +43,6 @@ const PRODUCER: i64 = 7;
 #[derive(Default)]
 pub(crate) struct Wire {
     history: Vec<Observation>,
-    now: Duration,
 }
 
 impl Wire {
@@ -69,76 +56,17 @@ impl Wire {
         self.history
     }
 
-    pub(crate) fn wait(mut self, span: Duration) -> Wire {
-        self.now += span;
-        self
-    }
-
-    /// A producer starts, and gets `epoch`.
-    pub(super) fn init(self, epoch: i16) -> Wire {
-        let request = InitProducerIdRequest {
-            transactional_id: Some(ID.into()),
-            transaction_timeout_ms: TIMEOUT.as_millis() as i32,
-            ..Default::default()
-        };
-        let response = InitProducerIdResponse {
-            producer_id: PRODUCER,
-            producer_epoch: epoch,
-            ..Default::default()
-        };
-        self.exchange(4, &request, &response, OK)
-    }
-
-    /// The producer asks for the epoch after `epoch`.
-    pub(super) fn init_again(self, epoch: i16, code: ErrorCode) -> Wire {
-        let request = InitProducerIdRequest {
-            transactional_id: Some(ID.into()),
-            transaction_timeout_ms: TIMEOUT.as_millis() as i32,
-            producer_id: PRODUCER,
-            producer_epoch: epoch,
-            ..Default::default()
-        };
-        self.exchange(4, &request, &Default::default(), code)
-    }
-
-    pub(super) fn change_features(self) -> Wire {
-        let request = UpdateFeaturesRequest::default();
-        self.exchange(1, &request, &Default::default(), OK)
-    }
-
-    pub(super) fn add(self, epoch: i16, code: ErrorCode) -> Wire {
-        let request = AddPartitionsToTxnRequest {
-            v3_and_below_transactional_id: ID.into(),
-            v3_and_below_producer_id: PRODUCER,
-            v3_and_below_producer_epoch: epoch,
-            v3_and_below_topics: vec![AddPartitionsToTxnTopic {
-                name: TOPIC.into(),
-                partitions: vec![0],
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-        self.exchange(3, &request, &Default::default(), code)
-    }
-
-    pub(super) fn end(self, version: i16, epoch: i16, committed: bool, code: ErrorCode) -> Wire {
+    pub(super) fn end(self, code: ErrorCode) -> Wire {
         let request = EndTxnRequest {
             transactional_id: ID.into(),
             producer_id: PRODUCER,
-            producer_epoch: epoch,
-            committed,
             ..Default::default()
         };
-        self.exchange(version, &request, &Default::default(), code)
-    }
-
-    /// The first batch of a transaction, with version 1.
-    pub(super) fn write(self, code: ErrorCode) -> Wire {
-        self.write_at(11, 0, code)
+        self.exchange(5, &request, &Default::default(), code)
     }
 
     /// A batch of a transaction, in a version of Produce.
-    pub(super) fn write_at(self, version: i16, sequence: i32, code: ErrorCode) -> Wire {
+    pub(crate) fn write_at(self, version: i16, sequence: i32, code: ErrorCode) -> Wire {
         self.send_batch(version, Some(ID.into()), sequence, code)
     }
 
@@ -258,20 +186,6 @@ impl Wire {
         self.exchange(7, &request, &Default::default(), code)
     }
 
-    /// Another coordinator of groups takes over.
-    pub(crate) fn load(self) -> Wire {
-        self.coordinator(OfCoordinator::Loaded { end: Offset(1) })
-    }
-
-    /// An event of the coordinator of groups.
-    pub(crate) fn coordinator(mut self, what: OfCoordinator) -> Wire {
-        self.history.push(Observation::Coordinator {
-            partition: format!("{CONSUMER_OFFSETS}-0"),
-            what,
-        });
-        self
-    }
-
     pub(crate) fn exchange<R: Request>(
         mut self,
         version: i16,
@@ -282,7 +196,7 @@ impl Wire {
         let number = self.history.len() as u64;
         let call = Arc::new(Call {
             number,
-            at: self.now,
+            at: Duration::ZERO,
             connection: 0,
             client_id: "test".into(),
             broker: NodeId(1),
@@ -293,7 +207,7 @@ impl Wire {
         });
         let reply = Reply {
             number: number + 1,
-            at: self.now,
+            at: Duration::ZERO,
             call: call.clone(),
             body: encode(response, version).unwrap(),
             errors: code.is_error().then_some(code).into_iter().collect(),

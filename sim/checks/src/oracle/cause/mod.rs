@@ -7,34 +7,33 @@
 
 pub(super) mod admin;
 pub(super) mod denial;
-pub(super) mod group;
-mod group_members;
 #[cfg(test)]
 pub(super) mod history;
 mod logs;
 pub(super) mod out_of_range;
 pub(super) mod sequence;
 pub(super) mod share;
-pub(super) mod transaction;
-mod transaction_steps;
 pub(super) mod unknown;
 
 use milena_mirror_rules::backup::Placement;
 use milena_mirror_rules::protocol::{COPIER_CLIENT_ID, RESOURCE};
 use milena_types::ErrorCode;
 use milena_wire::ApiKey;
+use milena_wire::messages::end_txn_request::EndTxnRequest;
 use milena_wire::messages::incremental_alter_configs_request::IncrementalAlterConfigsRequest;
 use milena_wire::messages::produce_request::ProduceRequest;
+use milena_wire::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
 
 use super::security::is_denial;
 use crate::observation::{Call, Reply};
+use crate::workload::operation::steps;
 
 /// What an error is about.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Subject {
     /// Topics, replicas, voters, users and the limits of topics.
     Admin,
-    /// The members and offsets of a group.
+    /// The members and offsets of a group. The model judges these where they are decided.
     Group,
     /// An offset outside of a log.
     OutOfRange,
@@ -51,8 +50,8 @@ enum Subject {
 }
 
 /// The clients that send invalid requests on purpose, by `client.id`. Their operations know which
-/// errors are due.
-const PROVOKING_CLIENTS: &[&str] = &["alter", "malformed", "raw"];
+/// errors are due, or leave those of coordinators to the model.
+const PROVOKING_CLIENTS: &[&str] = &["alter", "malformed", "raw", steps::CLIENT_ID];
 
 /// The clients with which an operator runs `backup`, `mirror` and `doctor`.
 const OPERATOR_CLIENTS: &[&str] = &["backup", "user"];
@@ -82,8 +81,6 @@ fn subject(call: &Call, code: ErrorCode) -> Option<Subject> {
         | (PushTelemetry, UnknownSubscriptionId)
         | (AddPartitionsToTxn, OperationNotAttempted) => Subject::Expected,
 
-        // `cause-transaction` does not follow a producer to the id that it gets after its last epoch.
-        (_, InvalidProducerIdMapping) if has_few_epochs_left(call) => Subject::Expected,
         (Fetch | DeleteRecords, OffsetOutOfRange) => Subject::OutOfRange,
 
         (
@@ -163,6 +160,38 @@ fn errors_about(reply: &Reply, wanted: Subject) -> impl Iterator<Item = ErrorCod
     errors.filter(move |code| subject(&reply.call, *code) == Some(wanted))
 }
 
+/// The error with which `reply` refuses a member, if only its coordinator can have decided that.
+pub(super) fn refusal_of_member(reply: &Reply) -> Option<ErrorCode> {
+    use ApiKey::*;
+
+    let is_of_member = matches!(
+        reply.call.api,
+        JoinGroup
+            | SyncGroup
+            | Heartbeat
+            | ConsumerGroupHeartbeat
+            | StreamsGroupHeartbeat
+            | ShareGroupHeartbeat
+    );
+    // As in Kafka, a coordinator that loads tells a member to join again.
+    let mut errors = errors_about(reply, Subject::Group);
+    errors.find(|code| is_of_member && *code != ErrorCode::RebalanceInProgress)
+}
+
+/// The producer id and epoch of a write or an EndTxn that `reply` refuses because of its transaction.
+pub(super) fn refused_producer(reply: &Reply) -> Option<(i64, i16)> {
+    errors_about(reply, Subject::Transaction).next()?;
+    if let Some(end) = reply.call.request::<EndTxnRequest>() {
+        return Some((end.producer_id, end.producer_epoch));
+    }
+    if let Some(commit) = reply.call.request::<TxnOffsetCommitRequest>() {
+        return Some((commit.producer_id, commit.producer_epoch));
+    }
+
+    let header = logs::batches(&reply.call.request()?).pop()?.header;
+    Some((header.producer_id.get(), header.producer_epoch.get()))
+}
+
 /// The message for an error without a cause. `although` says what the history shows instead.
 fn without_cause(reply: &Reply, code: ErrorCode, although: &str) -> String {
     format!("{} got {}, although {although}", reply.call, code.name())
@@ -207,10 +236,6 @@ fn commands_mirror(call: &Call) -> bool {
         .resources
         .iter()
         .any(|one| one.resource_type == RESOURCE)
-}
-
-fn has_few_epochs_left(call: &Call) -> bool {
-    transaction_steps::Step::of(call).is_some_and(|(_, step)| step.producer.epoch > i16::MAX / 2)
 }
 
 fn has_transactional_id(call: &Call) -> bool {

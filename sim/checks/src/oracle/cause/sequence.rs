@@ -259,7 +259,6 @@ mod tests {
     fn the_first_batch_of_a_transaction_with_its_own_epoch_is_not_overtaken() {
         let overtaken = |version| {
             Wire::default()
-                .init(0)
                 .write_at(version, 1, OK)
                 .write_at(version, 0, OutOfOrderSequenceNumber)
                 .fires()

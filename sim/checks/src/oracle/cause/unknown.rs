@@ -58,7 +58,7 @@ mod tests {
 
     #[test]
     fn a_final_error_without_a_subject_is_reported() {
-        let fires_with = |code| Wire::default().end(V2, 0, true, code).fires();
+        let fires_with = |code| Wire::default().end(code).fires();
         assert!(fires_with(ErrorCode::NotCoordinator).is_empty());
         assert_eq!(fires_with(ErrorCode::UnknownServerError), ["cause-unknown"]);
         assert_eq!(fires_with(ErrorCode::OffsetOutOfRange), ["cause-unknown"]);

@@ -4,8 +4,5 @@ pub(super) mod committed_offset;
 pub(super) mod coordinator_state;
 pub(super) mod member_polls;
 pub(super) mod missed_by_group;
-pub(super) mod offset_expiry;
 pub(super) mod one_owner;
 pub(super) mod reconciliation;
-pub(super) mod requests;
-pub(super) mod zombies;

@@ -103,7 +103,7 @@ impl<M: Model> Replay<M> {
     }
 }
 
-pub(super) fn records_in(batch: &Batch) -> impl Iterator<Item = Record> + use<> {
+pub(crate) fn records_in(batch: &Batch) -> impl Iterator<Item = Record> + use<> {
     let records = batch.records(&Limits::default());
     records
         .expect("a leader appends only valid batches")

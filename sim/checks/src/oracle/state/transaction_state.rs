@@ -1,7 +1,7 @@
-//! A transaction coordinator has the last record of each transactional id (G11). These records
-//! follow two-phase commit, and each fences the producers of earlier epochs (KIP-98).
+//! A transaction coordinator has the last record of each transactional id (G11). Each of
+//! them fences the producers of earlier epochs (KIP-98).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use milena_batch::{Batch, Record};
 use milena_machine::Decide;
@@ -21,8 +21,8 @@ use crate::plan::Plan;
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "transaction-state",
-    promise: "A transaction coordinator has the last record of each id, never changes a decision \
-              or drops a partition, and fences old producer epochs",
+    promise: "A transaction coordinator has the last record of each id, and fences old producer \
+              epochs",
     guarantees: &["G11", "X1"],
     observes: &[AUDIT],
     holds: WITHIN_PROMISES,
@@ -32,13 +32,6 @@ pub(crate) const RULE: Rule = Rule {
 pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(TransactionState::default())
 }
-
-// Kafka's numbers for the states of a transaction.
-const ONGOING: i8 = 1;
-const PREPARE_COMMIT: i8 = 2;
-const PREPARE_ABORT: i8 = 3;
-const COMPLETE_COMMIT: i8 = 4;
-const COMPLETE_ABORT: i8 = 5;
 
 #[derive(Default)]
 struct TransactionState(Replays<LastRecords>);
@@ -69,49 +62,15 @@ impl Model for LastRecords {
             decoded.map_err(|error| error.to_string())?;
 
         let id = key.transactional_id;
-        if let Some(before) = self.0.remove(&id) {
-            check_change(&before, value.as_ref())
-                .map_err(|problem| format!("{problem}; {id} was {before:?}, and is {value:?}"))?;
+        if let Some((before, after)) = self.0.remove(&id).zip(value.as_ref())
+            && before.producer_id == after.producer_id
+        {
+            let what = format!("the producer epoch of {id}");
+            never_falls(&what, before.producer_epoch, after.producer_epoch)?;
         }
         self.0.extend(value.map(|value| (id, value)));
         Ok(())
     }
-}
-
-fn check_change(
-    before: &TransactionLogValue,
-    after: Option<&TransactionLogValue>,
-) -> Result<(), String> {
-    if let Some(after) = after.filter(|after| after.producer_id == before.producer_id) {
-        never_falls(
-            "a producer epoch",
-            before.producer_epoch,
-            after.producer_epoch,
-        )?;
-    }
-
-    let status = after.map(|after| after.transaction_status);
-    let kept = after.map(partitions).unwrap_or_default();
-    let problem = match before.transaction_status {
-        PREPARE_COMMIT if status != Some(COMPLETE_COMMIT) => "a commit is not completed",
-        PREPARE_ABORT if status != Some(COMPLETE_ABORT) => "an abort is not completed",
-        ONGOING if !partitions(before).is_subset(&kept) => "a transaction loses a partition",
-        _ => return Ok(()),
-    };
-    Err(problem.to_owned())
-}
-
-fn partitions(value: &TransactionLogValue) -> BTreeSet<(&Str, i32)> {
-    let mut partitions = BTreeSet::new();
-    for topic in value.transaction_partitions.iter().flatten() {
-        partitions.extend(
-            topic
-                .partition_ids
-                .iter()
-                .map(|index| (&topic.topic, *index)),
-        );
-    }
-    partitions
 }
 
 /// Fails if an earlier epoch, or another producer, can change the transaction of `id`.
@@ -169,21 +128,18 @@ mod tests {
     use super::*;
     use crate::oracle::state::examples::*;
 
-    fn in_status(transaction_status: i8) -> TransactionLogValue {
-        TransactionLogValue {
-            transaction_status,
-            transaction_partitions: Some(Vec::new()),
-            ..Default::default()
-        }
-    }
-
     #[test]
     fn a_coordinator_that_lacks_a_transaction_is_reported() {
         on_a_node(async |node| {
             let key = TransactionLogKey {
                 transactional_id: "a".into(),
             };
-            let record = TransactionRecord::TransactionLog(key, Some(in_status(ONGOING)));
+            let open = TransactionLogValue {
+                transaction_status: 1,
+                transaction_partitions: Some(Vec::new()),
+                ..Default::default()
+            };
+            let record = TransactionRecord::TransactionLog(key, Some(open));
             let encoded = record.encode(1).unwrap();
             let written = written("t-0", plain(&encoded.key, &encoded.value.unwrap()));
 
@@ -210,13 +166,5 @@ mod tests {
             );
             assert!(fires(&node, &written, &[(&core, &loaded("t-0"))]).is_empty());
         });
-    }
-
-    #[test]
-    fn a_decision_is_only_followed_by_its_completion() {
-        let decided = in_status(PREPARE_COMMIT);
-        assert!(check_change(&decided, Some(&in_status(COMPLETE_COMMIT))).is_ok());
-        assert!(check_change(&decided, Some(&in_status(COMPLETE_ABORT))).is_err());
-        assert!(check_change(&decided, None).is_err());
     }
 }

@@ -14,7 +14,7 @@ pub(crate) type Batches = [Arc<Batch>];
 
 /// The histories of all partitions.
 #[derive(Default)]
-pub(crate) struct Written(pub(super) BTreeMap<TopicIdPartition, History>);
+pub(crate) struct Written(pub(crate) BTreeMap<TopicIdPartition, History>);
 
 /// What the leaders of one partition have appended.
 #[derive(Default)]
@@ -177,7 +177,7 @@ pub(crate) fn batches_in(pieces: &[Bytes]) -> impl Iterator<Item = Batch> + use<
 }
 
 /// The end of a transaction, if `batch` is one.
-pub(super) fn marker_in(batch: &Batch) -> Option<EndMarker> {
+pub(crate) fn marker_in(batch: &Batch) -> Option<EndMarker> {
     if !batch.header.attributes.is_control() {
         return None;
     }

@@ -14,6 +14,7 @@ pub(crate) mod price_disks;
 pub(crate) mod provoke;
 pub(crate) mod queue;
 pub(crate) mod security;
+pub(crate) mod steps;
 pub(crate) mod strain;
 pub(crate) mod tier;
 pub(crate) mod topic;
@@ -155,6 +156,7 @@ static TABLE: &[&Operation] = &[
     &companion::sql::PROGRAM,
     #[cfg(feature = "sql")]
     &companion::sql::QUERY,
+    &steps::OPERATION,
     &strain::OPERATION,
     #[cfg(feature = "streams")]
     &companion::streams::OPERATION,

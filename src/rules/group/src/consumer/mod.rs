@@ -36,6 +36,7 @@ use crate::decision::Decision;
 use crate::flat_map::FlatMap;
 use crate::membership::{CommitKind, GroupType, Membership};
 use crate::recorded::Recorded;
+use crate::view::{MemberView, Protocol};
 pub(crate) use heartbeat::WAITING_INTERVAL;
 use member::{Member, State};
 use pattern::Patterns;
@@ -158,6 +159,25 @@ impl Membership for Consumer {
         self.hard.members.len()
     }
 
+    fn member_views(&self) -> BTreeMap<Str, MemberView> {
+        let mut views = BTreeMap::new();
+        for (id, member) in &self.hard.members {
+            let classic = member.metadata.classic_member_metadata.as_ref();
+            let view = MemberView {
+                epoch: member.current.epoch,
+                previous_epoch: member.current.previous_epoch,
+                protocol: classic.map_or(Protocol::Consumer, |_| Protocol::Classic),
+                instance_id: member.metadata.instance_id.clone(),
+                session_timeout: classic.map(|classic| millis(classic.session_timeout_ms)),
+                rebalance_timeout: millis(member.metadata.rebalance_timeout_ms),
+                is_revoking: member.current.state == State::Unrevoked,
+                ..MemberView::default()
+            };
+            views.insert(id.clone(), view);
+        }
+        views
+    }
+
     fn epoch(&self) -> i32 {
         self.hard.epoch
     }
@@ -171,8 +191,13 @@ impl Membership for Consumer {
         let session = decision.config().consumer.session_timeout;
         let member_ids: Vec<Str> = self.hard.members.keys().cloned().collect();
         for member_id in member_ids {
+            // As in Kafka, the rebalance timeout also runs for a static member that has left in the
+            // middle of a revocation.
             self.renew(&member_id, now, session, |member, until| {
-                member.revocation_deadline(now, until)
+                match member.current.state {
+                    State::Unrevoked => member.rebalance_deadline(now),
+                    State::Stable | State::Unreleased => member.revocation_deadline(now, until),
+                }
             });
         }
 

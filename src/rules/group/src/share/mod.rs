@@ -27,6 +27,7 @@ use crate::classic::{NEVER, Subscriptions};
 use crate::decision::Decision;
 use crate::membership::{CommitKind, GroupType, Membership};
 use crate::recorded::Recorded;
+use crate::view::{MemberView, Protocol};
 pub(crate) use administration::{refused_alteration, refused_deletion, refused_group_deletion};
 pub(crate) use heartbeat::{check_form, check_group_id};
 use state::ShareState;
@@ -100,6 +101,20 @@ impl Membership for Share {
 
     fn member_count(&self) -> usize {
         self.hard.members.len()
+    }
+
+    fn member_views(&self) -> BTreeMap<Str, MemberView> {
+        let mut views = BTreeMap::new();
+        for (id, member) in &self.hard.members {
+            let view = MemberView {
+                epoch: member.current.epoch,
+                previous_epoch: member.current.previous_epoch,
+                protocol: Protocol::Share,
+                ..MemberView::default()
+            };
+            views.insert(id.clone(), view);
+        }
+        views
     }
 
     fn epoch(&self) -> i32 {

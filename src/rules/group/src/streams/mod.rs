@@ -23,12 +23,13 @@ use milena_wire::Str;
 use milena_wire::group_record::GroupRecord;
 use milena_wire::messages::offset_commit_request::OffsetCommitRequest;
 
-use crate::classic::{NEVER, Subscriptions};
+use crate::classic::{NEVER, Subscriptions, millis};
 use crate::decision::Decision;
 use crate::flat_map::FlatMap;
 use crate::membership::{CommitKind, GroupType, Membership};
 use crate::recorded::Recorded;
 use crate::text::NamedMember;
+use crate::view::{MemberView, Protocol};
 use layout::Layout;
 use member::{Current, Member, Role, Session, Task};
 use state::StreamsState;
@@ -169,6 +170,23 @@ impl Membership for Streams {
 
     fn member_count(&self) -> usize {
         self.hard.members.len()
+    }
+
+    fn member_views(&self) -> BTreeMap<Str, MemberView> {
+        let mut views = BTreeMap::new();
+        for (id, member) in &self.hard.members {
+            let view = MemberView {
+                epoch: member.current.epoch,
+                previous_epoch: member.current.previous_epoch,
+                protocol: Protocol::Streams,
+                instance_id: member.profile.instance_id.clone(),
+                rebalance_timeout: millis(member.profile.rebalance_timeout_ms),
+                is_revoking: !member.current.revoking.is_empty(),
+                ..MemberView::default()
+            };
+            views.insert(id.clone(), view);
+        }
+        views
     }
 
     fn epoch(&self) -> i32 {

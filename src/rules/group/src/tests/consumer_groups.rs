@@ -282,6 +282,27 @@ fn a_static_member_is_replaced_without_a_new_epoch_after_it_has_left() {
 }
 
 #[test]
+fn after_a_failover_a_static_member_that_has_left_while_revoking_has_its_rebalance_timeout() {
+    let of_instance = |beat| Beat {
+        instance_id: Some("i".into()),
+        ..beat
+    };
+    let mut world = world();
+    world.step(of_instance(join("a"))).unwrap();
+    world.step(join("b")).unwrap();
+    let (_, kept) = world.step(full("a", 2, &[0, 1, 2, 3])).unwrap();
+    assert_eq!(kept.len(), 2);
+    world.step(of_instance(brief("a", -2))).unwrap();
+
+    // The session lasts 45 seconds.
+    world.fail_over();
+    world.pass(29 * SECOND);
+    assert_eq!(world.consumer_group().members.len(), 2);
+    world.pass(2 * SECOND);
+    assert_eq!(world.consumer_group().members.len(), 1);
+}
+
+#[test]
 fn the_next_assignment_waits_for_its_interval_but_an_unsubscribed_topic_does_not() {
     let mut world = world();
     world.change_cluster(|cluster| cluster.config.consumer.assignment_interval = SECOND);

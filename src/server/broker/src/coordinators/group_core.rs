@@ -32,6 +32,14 @@ impl ClusterSource {
             authorizer: Authorizer::from_config(&config.server.security),
         }
     }
+
+    /// The cluster in the newest snapshot.
+    pub(crate) fn newest(self: &Arc<Self>) -> Published {
+        Published {
+            snapshot: self.metadata.snapshot_now(),
+            source: self.clone(),
+        }
+    }
 }
 
 /// The groups of one partition.
@@ -50,10 +58,7 @@ impl GroupCore {
         &mut self,
         decide: impl FnOnce(&mut Groups) -> GroupsOutcome,
     ) -> GroupsOutcome {
-        let cluster = Published {
-            snapshot: self.source.metadata.snapshot_now(),
-            source: self.source.clone(),
-        };
+        let cluster = self.source.newest();
         self.groups
             .set_bytes_max(cluster.snapshot.config.group_bytes_max);
         self.groups.set_cluster(Some(Arc::new(cluster)));
@@ -95,7 +100,7 @@ impl Decide for GroupCore {
 }
 
 /// The cluster in one snapshot.
-struct Published {
+pub(crate) struct Published {
     snapshot: Arc<Snapshot>,
     source: Arc<ClusterSource>,
 }

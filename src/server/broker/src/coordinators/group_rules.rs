@@ -7,7 +7,7 @@ use std::sync::Arc;
 use milena_batch::EndMarker;
 use milena_config::GroupsConfig;
 use milena_coordinator::{Coordinator, Entry, Outcome, Producer, Rules};
-use milena_group::{Groups, Job, Record, Request, Transaction};
+use milena_group::{Cluster, Groups, Job, Record, Request, Transaction};
 use milena_machine::Now;
 use milena_metrics::Counter;
 use milena_probe::reachable;
@@ -139,6 +139,11 @@ impl Rules for GroupRules {
 
     fn shown(core: &GroupCore) -> &dyn Any {
         &core.groups
+    }
+
+    fn surroundings(&self) -> Box<dyn Any> {
+        let cluster: Arc<dyn Cluster> = Arc::new(self.source.newest());
+        Box::new((self.settings, cluster))
     }
 
     fn start(&self, job: Job, coordinator: &Coordinator<GroupRules>) {

@@ -1,6 +1,7 @@
 //! The core of transaction coordinators, and the format of its records: that of Kafka's
 //! `__transaction_state`.
 
+use std::any::Any;
 use std::sync::Arc;
 
 use milena_coordinator::{Coordinator, Entry, Outcome, Rules};
@@ -28,15 +29,20 @@ pub(crate) struct TransactionRules {
     pub(crate) recorder: Recorder,
 }
 
+impl TransactionRules {
+    fn current_settings(&self) -> Settings {
+        Settings {
+            transaction_version: self.level.with_now(|level| *level),
+            ..self.settings
+        }
+    }
+}
+
 impl Rules for TransactionRules {
     type Core = Transactions;
 
     fn new_core(&self) -> Transactions {
-        let settings = Settings {
-            transaction_version: self.level.with_now(|level| *level),
-            ..self.settings
-        };
-        Transactions::new(settings, self.leader_epoch)
+        Transactions::new(self.current_settings(), self.leader_epoch)
     }
 
     fn activate(&self, core: &mut Transactions, now: Now) -> Outcome<TransactionRules> {
@@ -72,6 +78,10 @@ impl Rules for TransactionRules {
 
     fn compare(&self, core: &Transactions, replayed: &Transactions) -> Result<(), String> {
         core.compare(replayed)
+    }
+
+    fn surroundings(&self) -> Box<dyn Any> {
+        Box::new(self.current_settings())
     }
 
     fn start(&self, job: Job, coordinator: &Coordinator<TransactionRules>) {

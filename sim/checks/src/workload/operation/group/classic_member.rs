@@ -415,7 +415,7 @@ impl Member {
 }
 
 /// `message` as consumers embed it in their requests, in version 0.
-fn embedded(message: &impl Message) -> Bytes {
+pub(crate) fn embedded(message: &impl Message) -> Bytes {
     let encoded = encode(message, 0).expect("topic names are short");
     Bytes::from([&0i16.to_be_bytes()[..], &encoded].concat())
 }

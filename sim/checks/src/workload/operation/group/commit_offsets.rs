@@ -10,7 +10,6 @@ use milena_rpc::RpcClient;
 use milena_runtime::Runtime;
 use milena_types::{ErrorCode, NodeId, Offset};
 use milena_wire::Str;
-use milena_wire::messages::find_coordinator_request::FindCoordinatorRequest;
 use milena_wire::messages::offset_commit_request::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
@@ -28,7 +27,7 @@ use crate::plan::topics::GROUPS_TOPIC;
 use crate::plan::typed::{Arguments, arguments};
 use crate::plan::{Plan, PlanPartition};
 use crate::workload::operation::{Operation, performed_by};
-use crate::workload::{RunContext, call_any_broker, client};
+use crate::workload::{GROUP_KEY, RunContext, client, find_coordinator};
 
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(2);
@@ -259,26 +258,5 @@ fn fetched_partition(response: OffsetFetchResponse) -> Option<OffsetFetchRespons
 
 /// Looks for the coordinator of `group` once, and connects to it.
 pub(crate) async fn coordinator(client: &Client, group: &str) -> Option<(NodeId, RpcClient)> {
-    let key = Str::copy_from(group);
-    let request = FindCoordinatorRequest {
-        coordinator_keys: vec![key],
-        ..Default::default()
-    };
-
-    let reply = call_any_broker(client, &request).await?;
-    let found = reply.coordinators.into_iter().next()?;
-    if found.error_code != ErrorCode::None.code() {
-        return None;
-    }
-
-    let node = NodeId(found.node_id);
-    let connection = match client.connection(node).await {
-        Ok(connection) => connection,
-        Err(_) => {
-            // the client may not know the brokers yet
-            client.list_topics().await.ok()?;
-            client.connection(node).await.ok()?
-        }
-    };
-    Some((node, connection))
+    find_coordinator(client, GROUP_KEY, group).await
 }

@@ -31,11 +31,7 @@ use crate::plan::typed::arguments;
 use crate::workload::operation::{Operation, performed_by};
 use crate::workload::transaction::wire::Sender;
 use crate::workload::transaction::{AGAIN, Actor, named};
-use crate::workload::{RunContext, leader};
-
-// Kafka's numbers of the kinds of coordinators.
-const GROUP_KEY: i8 = 0;
-const TRANSACTION_KEY: i8 = 1;
+use crate::workload::{GROUP_KEY, RunContext, TRANSACTION_KEY, leader};
 
 /// The operation.
 pub(crate) const OPERATION: Operation = Operation {

@@ -39,7 +39,20 @@ words! {
 }
 
 async fn run(context: RunContext, runtime: Runtime, args: VersionArgs) {
-    let (max_version_level, upgrade_type) = match args.level {
+    let request = update_to(args.level);
+    let actor = Actor::new(&context, &runtime);
+    while !actor.is_over() {
+        let response = call_any_broker(&actor.client, &request).await;
+        if response.is_some_and(|response| response.error_code == 0) {
+            return actor.did(VERSION);
+        }
+        runtime.sleep(AGAIN).await;
+    }
+}
+
+/// The request that sets `transaction.version` to `level`.
+pub(crate) fn update_to(level: Level) -> UpdateFeaturesRequest {
+    let (max_version_level, upgrade_type) = match level {
         Level::One => (1, SAFE_DOWNGRADE),
         Level::Two => (2, UPGRADE),
     };
@@ -49,17 +62,8 @@ async fn run(context: RunContext, runtime: Runtime, args: VersionArgs) {
         upgrade_type,
         ..Default::default()
     };
-    let request = UpdateFeaturesRequest {
+    UpdateFeaturesRequest {
         feature_updates: vec![update],
         ..Default::default()
-    };
-
-    let actor = Actor::new(&context, &runtime);
-    while !actor.is_over() {
-        let response = call_any_broker(&actor.client, &request).await;
-        if response.is_some_and(|response| response.error_code == 0) {
-            return actor.did(VERSION);
-        }
-        runtime.sleep(AGAIN).await;
     }
 }

@@ -1,0 +1,212 @@
+//! The steps that write, read and cut a log. The check `ledger` judges their answers.
+
+use milena_batch::{Batch, BatchBuilder, Compression};
+use milena_client::{Isolation, OffsetSpec};
+use milena_runtime::Runtime;
+use milena_types::{Offset, PartitionIndex, TopicIdPartition, TopicName};
+use milena_wire::messages::delete_records_request::{
+    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
+};
+use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
+use milena_wire::messages::fetch_response::PartitionData;
+use milena_wire::messages::produce_request::{
+    PartitionProduceData, ProduceRequest, TopicProduceData,
+};
+use milena_wire::{Records, Str};
+
+use super::{Actor, Partition, Target};
+use crate::oracle::batches_in;
+use crate::workload::RunContext;
+
+/// So few keys that the cleaner always has work.
+const KEYS: [&str; 4] = ["a", "b", "c", "d"];
+
+impl Actor {
+    pub(super) async fn step_of_log(&mut self) -> Option<()> {
+        let partition = self.partition().await?;
+        let (start, end) = self.ends.get(&partition).copied().unwrap_or_default();
+        let somewhere = start + self.random.below((end - start).max(0) as u64 + 1) as i64;
+
+        match self.random.below(20) {
+            0 => self.delete_records(&partition, somewhere).await,
+            1..8 => {
+                let builder = BatchBuilder::new(Compression::None);
+                self.write(&partition, 11, None, builder).await.map(drop)
+            }
+            _ => {
+                let from = self.pick(&[start, somewhere]);
+                let reads_committed = !self.one_in(4);
+                self.fetch(&partition, from, reads_committed)
+                    .await
+                    .map(drop)
+            }
+        }
+    }
+
+    /// Sends a batch with one new record. Returns the error code.
+    pub(super) async fn write(
+        &mut self,
+        partition: &Partition,
+        version: i16,
+        transactional_id: Option<Str>,
+        mut builder: BatchBuilder,
+    ) -> Option<i16> {
+        let key = self.pick(&KEYS).as_bytes();
+        let value = self.new_offset().to_string();
+        builder.append(
+            self.runtime.clock.wall(),
+            Some(key),
+            Some(value.as_bytes()),
+            &[],
+        );
+        let bytes = builder.build(Offset::ZERO);
+
+        let request = ProduceRequest {
+            transactional_id,
+            acks: -1,
+            timeout_ms: self.scale_ms,
+            topic_data: vec![TopicProduceData {
+                name: partition.topic.clone(),
+                partition_data: vec![PartitionProduceData {
+                    index: partition.index,
+                    records: Some(Records::from(bytes.clone())),
+                    ..Default::default()
+                }],
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        let response = self
+            .send(Target::Leader(partition.clone()), version, request)
+            .await?;
+
+        let answer = response.responses.first()?.partition_responses.first()?;
+        if answer.error_code == 0 {
+            let name = format!("{}-{}", partition.topic, partition.index);
+            let sent = Batch::parse(bytes).expect("it was just built");
+            let offset = Offset(answer.base_offset);
+            let judge = &self.context.judge;
+            judge.check_ledger(|ledger| ledger.acknowledge(&name, offset, sent));
+            self.ends.insert(
+                partition.clone(),
+                (answer.log_start_offset, answer.base_offset),
+            );
+        }
+        Some(answer.error_code)
+    }
+
+    /// `None` unless the leader answers without an error.
+    async fn fetch(
+        &mut self,
+        partition: &Partition,
+        from: i64,
+        reads_committed: bool,
+    ) -> Option<PartitionData> {
+        let request = FetchRequest {
+            isolation_level: i8::from(reads_committed),
+            topics: vec![FetchTopic {
+                topic_id: partition.topic_id,
+                partitions: vec![FetchPartition {
+                    partition: partition.index,
+                    fetch_offset: from,
+                    partition_max_bytes: self.pick(&[1, 300, 10_000, 10_000]),
+                    ..Default::default()
+                }],
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        let mut response = self
+            .send(Target::Leader(partition.clone()), 13, request)
+            .await?;
+        let answer = response.responses.pop()?.partitions.pop()?;
+        if answer.error_code != 0 {
+            // An error about the offset does not say where the log begins.
+            self.ends.entry(partition.clone()).or_default().0 += 1;
+            return None;
+        }
+
+        let judge = &self.context.judge;
+        judge.check_ledger(|ledger| {
+            ledger.check_fetch(id_of(partition), Offset(from), reads_committed, &answer)
+        });
+        self.ends.insert(
+            partition.clone(),
+            (answer.log_start_offset, answer.high_watermark),
+        );
+        Some(answer)
+    }
+
+    async fn delete_records(&mut self, partition: &Partition, offset: i64) -> Option<()> {
+        let request = DeleteRecordsRequest {
+            topics: vec![DeleteRecordsTopic {
+                name: partition.topic.clone(),
+                partitions: vec![DeleteRecordsPartition {
+                    partition_index: partition.index,
+                    offset,
+                    ..Default::default()
+                }],
+                ..Default::default()
+            }],
+            timeout_ms: self.scale_ms,
+            ..Default::default()
+        };
+        self.send(Target::Leader(partition.clone()), 2, request)
+            .await
+            .map(drop)
+    }
+
+    /// Reads `partition` to its end. `None` unless all its transactions have ended, and it has come
+    /// as far as the last acknowledged record.
+    async fn read_to_end(&mut self, partition: &Partition) -> Option<()> {
+        let topic = TopicName::new(&partition.topic).ok()?;
+        let earliest = OffsetSpec::Earliest;
+        let isolation = Isolation::ReadCommitted;
+        let start =
+            self.client
+                .list_offsets(&topic, PartitionIndex(partition.index), earliest, isolation);
+
+        let mut position = start.await.ok()?.offset;
+        loop {
+            let answer = self.fetch(partition, position.get(), true).await?;
+            let bytes = answer
+                .records
+                .and_then(Records::into_bytes)
+                .unwrap_or_default();
+            let Some(last) = batches_in(&[bytes]).last() else {
+                let is_at_end = position.get() == answer.high_watermark;
+                let has_all = position >= self.context.judge.acknowledged_end(id_of(partition));
+                return (is_at_end && has_all).then_some(());
+            };
+            position = last.header.next_offset();
+        }
+    }
+}
+
+/// Reads the shared topics with read_committed. An error says what cannot be read to its end yet.
+pub(crate) async fn read_everything(context: &RunContext, runtime: &Runtime) -> Result<(), String> {
+    let mut actor = Actor::new(context, runtime, 0, 1_000);
+    actor.list_topics().await.ok_or("topics cannot be listed")?;
+
+    for (topic, info) in actor.topics.clone() {
+        for index in info.partitions.keys() {
+            let partition = Partition {
+                topic: topic.clone(),
+                topic_id: info.id,
+                index: index.get(),
+            };
+            let read = actor.read_to_end(&partition).await;
+            read.ok_or(format!(
+                "read_committed does not reach the end of {topic}-{index}"
+            ))?;
+        }
+    }
+    Ok(())
+}
+
+fn id_of(partition: &Partition) -> TopicIdPartition {
+    TopicIdPartition {
+        topic_id: partition.topic_id,
+        partition: PartitionIndex(partition.index),
+    }
+}
