@@ -33,7 +33,7 @@ pub const MOVE_REPLICA: &str = "move-replica";
 pub const REASSIGN: &str = "reassign";
 /// The operation that deletes a topic and creates it again.
 pub const RECREATE_TOPIC: &str = "recreate-topic";
-/// The operation that draws single requests.
+/// The operation that draws single requests, and the `client.id` of its clients.
 pub const STEPS: &str = "steps";
 /// The operation that removes a voter and adds it again.
 pub const VOTERS: &str = "voters";

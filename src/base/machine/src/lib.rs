@@ -39,9 +39,6 @@ pub struct Now {
 ///
 /// There is one exception. An active coordinator changes KIP-848 and Streams groups in `decide`,
 /// and `apply` changes them only during a replay.
-///
-/// There is one exception. An active coordinator changes KIP-848 and Streams groups in `decide`,
-/// and `apply` changes them only during a replay.
 pub trait Decide {
     /// A request.
     type Request;

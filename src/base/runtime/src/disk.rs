@@ -206,6 +206,9 @@ pub trait File: Send + Sync + Any + fmt::Debug {
     fn set_modified<'a>(&'a self, _time: Timestamp) -> BoxFuture<'a, Result<()>> {
         Box::pin(async { Ok(()) })
     }
+    /// A hint that a range will not change again. Milena neither gives nor takes it; it stays for
+    /// programs that call or implement it.
+    fn start_write_back(&self, _range: std::ops::Range<u64>) {}
     /// A promise that this handle will no longer read, and will write only pieces that are whole
     /// blocks of [`UNCACHED_BLOCK`] bytes. Its writes then bypass the page cache where they can.
     fn bypass_cache(&self) {}

@@ -12,7 +12,7 @@ use milena_wire::messages::offset_commit_request::OffsetCommitRequest;
 
 use crate::classic::Subscriptions;
 use crate::decision::Decision;
-use crate::view::MemberView;
+use crate::member_view::MemberView;
 
 /// The types of groups beside the classic one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -26,7 +26,7 @@ use milena_wire::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
 
 use super::security::is_denial;
 use crate::observation::{Call, Reply};
-use crate::workload::operation::steps;
+use crate::plan::act::STEPS;
 
 /// What an error is about.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -51,7 +51,7 @@ enum Subject {
 
 /// The clients that send invalid requests on purpose, by `client.id`. Their operations know which
 /// errors are due, or leave those of coordinators to the model.
-const PROVOKING_CLIENTS: &[&str] = &["alter", "malformed", "raw", steps::CLIENT_ID];
+const PROVOKING_CLIENTS: &[&str] = &["alter", "malformed", "raw", STEPS];
 
 /// The clients with which an operator runs `backup`, `mirror` and `doctor`.
 const OPERATOR_CLIENTS: &[&str] = &["backup", "user"];

@@ -25,9 +25,9 @@ use milena_wire::messages::offset_commit_request::OffsetCommitRequest;
 
 use crate::classic::{NEVER, Subscriptions};
 use crate::decision::Decision;
+use crate::member_view::{MemberView, Protocol};
 use crate::membership::{CommitKind, GroupType, Membership};
 use crate::recorded::Recorded;
-use crate::view::{MemberView, Protocol};
 pub(crate) use administration::{refused_alteration, refused_deletion, refused_group_deletion};
 pub(crate) use heartbeat::{check_form, check_group_id};
 use state::ShareState;

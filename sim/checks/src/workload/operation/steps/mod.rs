@@ -28,9 +28,6 @@ use crate::plan::typed::{arguments, words};
 use crate::workload::operation::{Operation, performed_by};
 use crate::workload::{GROUP_KEY, RunContext, TRANSACTION_KEY, client, find_coordinator};
 
-/// The `client.id` of these clients.
-pub(crate) const CLIENT_ID: &str = "steps";
-
 /// The ids of groups, and also the transactional ids.
 const IDS: [&str; 2] = ["steps-x", "steps-y"];
 /// How many of its last requests a client can send again.
@@ -147,7 +144,7 @@ impl Actor {
         Actor {
             context: context.clone(),
             runtime: runtime.clone(),
-            client: client(context, runtime, CLIENT_ID, timeout),
+            client: client(context, runtime, STEPS, timeout),
             random: Stream::new(salt, Salt::Workload, STEPS),
             scale_ms,
             topics: BTreeMap::new(),
