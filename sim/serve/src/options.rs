@@ -6,11 +6,9 @@ use std::str::FromStr;
 use milena_config::{ServerConfig, Setting, Settings, parse_properties};
 
 use super::{AllAddresses, FOREVER};
-use crate::plan::{CONTROLLER_PORT, PORT, Plan};
+use crate::plan::{CONTROLLER_PORT, OUTSIDE_PORT, PORT, Plan};
 use crate::plan_file::NODES_MAX;
 
-/// The simulated port of the first listener for real clients. It advertises the real address.
-pub(super) const OUTSIDE_PORT: u16 = 9095;
 /// The most log directories of a node.
 const DISKS_MAX: u16 = 4;
 /// The partitions of each internal topic. Kafka's 50 would only make its creation slow.
@@ -86,6 +84,8 @@ pub struct Extras {
     pub defers_registry: bool,
     /// The user as whom clients must log in, with SASL/PLAIN.
     pub login: Option<Login>,
+    /// It is called with the cluster before the nodes start.
+    pub watch: Option<fn(&milena_sim_cluster::cluster::Cluster)>,
     /// The number of copies of a program under test. Each gets an entrance: a listener on each node.
     /// One more entrance is for the user's scripts.
     pub(super) copies: Option<u16>,

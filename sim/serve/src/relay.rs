@@ -11,11 +11,11 @@ use milena_types::NodeId;
 use milena_wire::messages::produce_request::ProduceRequest;
 use milena_wire::{ApiKey, frame};
 
-use super::options::OUTSIDE_PORT;
 use super::ports::RealClient;
 use super::{Outside, Served, aim};
 use crate::cluster::Cluster;
 use crate::judge::Peer;
+use crate::plan::OUTSIDE_PORT;
 
 /// The limit on a request: the default of `socket.request.max.bytes`.
 const REQUEST_BYTES_MAX: u32 = 100 << 20;

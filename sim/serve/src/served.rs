@@ -99,6 +99,9 @@ impl Served {
             real_jump_ms: 0,
             state: Arc::default(),
         };
+        if let Some(watch) = extras.watch {
+            watch(&served.cluster);
+        }
         served.cluster.supervise();
         served.until_healthy().await?;
         served.create_topics(options).await?;

@@ -65,6 +65,9 @@ pub(super) struct Serve {
     /// Let clients log in with SASL/PLAIN.
     #[arg(long, value_name = "USER:PASSWORD")]
     sasl: Option<Login>,
+    /// End at the first answer that contradicts the simulator's model of Kafka.
+    #[arg(long, hide = true)]
+    model: bool,
 }
 
 pub(super) fn serve(serve: Serve) -> Result<bool, Problem> {
@@ -90,6 +93,9 @@ pub(super) fn serve(serve: Serve) -> Result<bool, Problem> {
     let mut extras = Extras::default();
     extras.registry_port = serve.registry;
     extras.login = serve.sasl;
+    if serve.model {
+        extras.watch = Some(crate::run::watch_with_model);
+    }
 
     if serve.for_tests {
         serve_for_tests(options, extras)?;

@@ -2,6 +2,9 @@
 
 One node leads every partition, so it is every coordinator too, and clients talk only to that node. A move comes
 between a step and the look at the state. So the state that is compared is the one that the next leader has loaded.
+
+The simulator's model of Kafka judges every answer too, and ends the nodes if it objects. The answers are Kafka's
+recorded ones, so that is a test of the model.
 """
 
 import json
@@ -39,7 +42,8 @@ class MovingCluster(Server):
 
     def __init__(self, lab: Lab) -> None:
         flags = [f"--set={key}={value}" for key, value in {**SETTINGS, **CLUSTER_SETTINGS}.items()]
-        process = Process(lab, "sim", [programs.simulator(), "serve", "--for-tests", *flags], stdin=subprocess.PIPE)
+        serve = [programs.simulator(), "serve", "--for-tests", "--model", *flags]
+        process = Process(lab, "sim", serve, stdin=subprocess.PIPE)
         process.until_printed("}\n")
         addresses = next(json.loads(line) for line in process.output().splitlines() if line.startswith("{"))
 

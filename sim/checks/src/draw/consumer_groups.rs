@@ -5,7 +5,7 @@ use milena_world::{Salt, Stream};
 
 use crate::plan::act::{CLASSIC_MEMBER, GROUP_MEMBER, HEARTBEATS};
 use crate::plan::{Act, Plan};
-use crate::workload::operation::group::heartbeats::HeartbeatsArgs;
+use crate::workload::operation::steps::stories::HeartbeatsArgs;
 
 /// Changes a plan with classic groups.
 pub(super) fn use_consumer_protocol(plan: &mut Plan) {

@@ -13,10 +13,9 @@ use crate::plan::act::{
 use crate::plan::groups::{EXPIRY_JUMP_MS, MemberAssignor, PARTITIONS, REPLICAS, RETENTION};
 use crate::plan::{Act, Args, DataLoss, Fault, Plan, Topic};
 use crate::workload::member::{End, MemberArgs};
-use crate::workload::operation::group::classic_member::{ClassicMemberArgs, Stall};
-use crate::workload::operation::group::commit_offsets::CommitOffsetsArgs;
 use crate::workload::operation::group::compact_groups::CompactGroupsArgs;
 use crate::workload::operation::group::disturb_member::{DisturbMemberArgs, Disturbance};
+use crate::workload::operation::steps::stories::{ClassicMemberArgs, CommitOffsetsArgs, Stall};
 
 /// How many seeds have classic groups.
 const GROUPS: Ratio = Ratio::new(1, 4);

@@ -24,6 +24,7 @@ mod security;
 mod settings;
 mod shared_topics;
 mod sickness;
+mod small;
 mod spread;
 mod steps;
 mod storage;
@@ -103,18 +104,25 @@ pub fn draw_focused(seed: u64, nodes: u16, focus: Focus) -> Plan {
         return plan;
     }
 
+    let scale = small::Scale::of(seed, nodes, focus);
     if let Some(subject) = focus.subject() {
         let with_steps = steps::instead_of(subject, seed, focus);
-        let mut plan = draw_subject(seed, nodes, with_steps.as_ref().unwrap_or(subject), None);
+        let mut plan = draw_subject(
+            seed,
+            nodes,
+            with_steps.as_ref().unwrap_or(subject),
+            None,
+            scale,
+        );
         match focus {
             Focus::Replication => sickness::add_sickness(&mut plan, sickness::OF_REPLICATION),
             Focus::Queues => lossy_queue::add_lossy_queue(&mut plan),
             _ => {}
         }
-        return with_variations(plan);
+        return with_variations(plan, scale);
     }
 
-    let mut plan = draw_of(seed, nodes, None, None);
+    let mut plan = draw_of(seed, nodes, None, None, scale);
     if nodes != 1 {
         plan = spread(plan);
     }
@@ -122,11 +130,15 @@ pub fn draw_focused(seed: u64, nodes: u16, focus: Focus) -> Plan {
     plan = with_long_outages(plan);
     plan = with_queues(with_transactions(with_groups(with_interleaving(plan))));
     sickness::add_sickness(&mut plan, sickness::OF_UNFOCUSED);
-    with_variations(plan)
+    with_variations(plan, scale)
 }
 
 /// Adds what a plan of any subject may have. Each step has its own random streams.
-fn with_variations(mut plan: Plan) -> Plan {
+fn with_variations(mut plan: Plan, scale: Option<small::Scale>) -> Plan {
+    if let Some(scale) = scale {
+        scale.apply(&mut plan);
+    }
+
     // Seeds of companions and of security have enough to do. And the operator of a run repairs
     // corruption only in the topics that it knows.
     let is_of_brokers = plan.services.is_empty() && !plan.is_secured();
@@ -148,7 +160,10 @@ fn with_variations(mut plan: Plan) -> Plan {
     }
 
     settings::add_settings(&mut plan);
-    prices::add_prices(&mut plan);
+    // A disk that is slow all the time would outlast the timeouts of a small run.
+    if scale.is_none() {
+        prices::add_prices(&mut plan);
+    }
     plan.acts.sort_by_key(|act| act.at_us);
     plan
 }
@@ -157,9 +172,9 @@ fn with_variations(mut plan: Plan) -> Plan {
 /// limited to them, and no `buggify!` site fires. It shows what these families find alone.
 pub fn draw_with(seed: u64, nodes: u16, focus: Focus, families: &[String]) -> Plan {
     let plan = if let Some(subject) = focus.subject() {
-        draw_subject(seed, nodes, subject, Some(families))
+        draw_subject(seed, nodes, subject, Some(families), None)
     } else {
-        let mut plan = draw_of(seed, nodes, None, Some(families));
+        let mut plan = draw_of(seed, nodes, None, Some(families), None);
         if nodes != 1 {
             plan = spread(plan);
         }
@@ -181,8 +196,14 @@ pub fn draw_with(seed: u64, nodes: u16, focus: Focus, families: &[String]) -> Pl
     }
 }
 
-fn draw_subject(seed: u64, nodes: u16, subject: &Subject, families: Option<&[String]>) -> Plan {
-    let mut plan = draw_of(seed, nodes, Some(subject), families);
+fn draw_subject(
+    seed: u64,
+    nodes: u16,
+    subject: &Subject,
+    families: Option<&[String]>,
+    scale: Option<small::Scale>,
+) -> Plan {
+    let mut plan = draw_of(seed, nodes, Some(subject), families, scale);
     if subject.records == Records::Few {
         keep_few_records(&mut plan);
     }
@@ -197,7 +218,13 @@ fn draw_subject(seed: u64, nodes: u16, subject: &Subject, families: Option<&[Str
     plan
 }
 
-fn draw_of(seed: u64, nodes: u16, subject: Option<&Subject>, families: Option<&[String]>) -> Plan {
+fn draw_of(
+    seed: u64,
+    nodes: u16,
+    subject: Option<&Subject>,
+    families: Option<&[String]>,
+    scale: Option<small::Scale>,
+) -> Plan {
     let mut config = Stream::new(seed, Salt::Config, "plan");
     let mut work = Stream::new(seed, Salt::Workload, "plan");
     let mut chance = Stream::new(seed, Salt::Faults, "plan");
@@ -207,6 +234,7 @@ fn draw_of(seed: u64, nodes: u16, subject: Option<&Subject>, families: Option<&[
     if subject.is_none() && has_long_outages(seed, nodes) {
         safety_ms = OUTAGES_MS;
     }
+    safety_ms = scale.map_or(safety_ms, small::Scale::safety_ms);
 
     let clients = work.between(1, 3) as u16;
     let auto_partitions = config.between(1, PARTITIONS_MAX) as u16;

@@ -9,7 +9,7 @@ use milena_world::{Salt, Stream};
 
 use crate::plan::act::CLASSIC_MEMBER;
 use crate::plan::{Act, Plan};
-use crate::workload::operation::group::classic_member::{ClassicMemberArgs, Stall};
+use crate::workload::operation::steps::stories::{ClassicMemberArgs, Stall};
 
 /// The most waves.
 const WAVES_MAX: u64 = 6;

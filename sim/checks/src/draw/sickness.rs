@@ -21,6 +21,11 @@ const DEFAULT_KNOBS: [&str; 3] = [
     "max.connections",
 ];
 
+/// Whether `seed` is among the `share` of seeds with a sick node.
+pub(super) fn is_among(seed: u64, share: Ratio) -> bool {
+    Stream::new(seed, Salt::Faults, "sickness").chance(share)
+}
+
 /// Replaces the faults of the plan if its seed is among this `share`.
 pub(super) fn add_sickness(plan: &mut Plan, share: Ratio) {
     let random = &mut Stream::new(plan.seed, Salt::Faults, "sickness");

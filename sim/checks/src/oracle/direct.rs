@@ -9,7 +9,6 @@ pub const OF_PHASES: &[Rule] = &[
     LONE_RECORDS,
     SKIPPED_JOB,
     SET_ASIDE,
-    LEDGER,
 ];
 /// The checks of a lifetime.
 pub const OF_LIFETIMES: &[Rule] = &[REQUEST_COST, RECOVERY_COST, MEMORY, EXPIRY, LEFTOVERS];
@@ -33,11 +32,6 @@ pub(crate) const SKIPPED_JOB: Rule = rule(
 pub(crate) const SET_ASIDE: Rule = rule(
     "set-aside",
     "No replica sets committed records aside, unless its topic may lose records",
-);
-pub(crate) const LEDGER: Rule = rule(
-    "ledger",
-    "After any steps, a log keeps what it has acknowledged, and a read has the records that were \
-     written: all but replaced ones, and with read_committed only committed ones",
 );
 pub(crate) const REQUEST_COST: Rule = rule(
     "request-cost",

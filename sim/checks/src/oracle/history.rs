@@ -4,7 +4,7 @@ use milena_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Tim
 
 use super::{ORACLES, Registered};
 use crate::draw::draw;
-use crate::observation::{KeyedRecord, LogBatch, Observation, Payload, ReadRecord, RecordId};
+use crate::observation::{LogBatch, Observation, Payload, ReadRecord, RecordId};
 use crate::plan::{Mode, Plan, PlanPartition};
 
 pub(crate) const TP: PlanPartition = PlanPartition {
@@ -94,29 +94,6 @@ pub(crate) fn delete_asked(to: i64) -> Observation {
     Observation::DeleteAsked {
         tp: TP,
         to: Offset(to),
-    }
-}
-
-pub(crate) fn keyed_sent(number: u64, key: u16, is_tombstone: bool) -> Observation {
-    Observation::KeyedSent {
-        number,
-        key,
-        is_tombstone,
-        at: std::time::Duration::ZERO,
-    }
-}
-
-pub(crate) fn keyed_acked(number: u64, offset: i64) -> Observation {
-    Observation::KeyedAcked {
-        number,
-        offset: Offset(offset),
-    }
-}
-
-pub(crate) fn keyed(number: u64, offset: i64, key: u16, is_tombstone: bool) -> KeyedRecord {
-    KeyedRecord {
-        offset: Offset(offset),
-        reported: Ok((number, key, is_tombstone)),
     }
 }
 

@@ -4,13 +4,14 @@
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use milena_broker::{CoordinatorStep, Leadership};
 use milena_types::{Offset, TopicIdPartition};
 use milena_world::{Node, World};
 
-use super::direct::LEDGER;
-use super::model::ledger::Ledger;
+use super::model::{Kafka, Verdicts};
+use super::state::written::Written;
 use super::state::{AUDIT, Audit};
 use super::storage::acknowledged_lost;
 use super::{ORACLES, Oracle, Rule};
@@ -68,9 +69,6 @@ pub struct Judge {
     world: World,
     state: Arc<Mutex<State>>,
     counts: Arc<Mutex<Counts>>,
-    ledger: Arc<Mutex<Ledger>>,
-    /// What the faults of the plan may destroy.
-    damage: Damage,
 }
 
 /// Rules that do not hold for the files and replies of a corrupted replica. The other replicas
@@ -88,7 +86,10 @@ const OF_ONE_REPLICA: [&str; 7] = [
 
 struct State {
     oracles: Vec<(Rule, Box<dyn Oracle>)>,
-    /// The indexes of those that take audits.
+    model: Kafka,
+    /// The ids of the rules that hold in this run, and that nobody has suspended.
+    in_force: BTreeSet<&'static str>,
+    /// The indexes of the oracles that take audits.
     auditors: Vec<usize>,
     /// The topics that may lose acknowledged records.
     lossy_topics: BTreeSet<u16>,
@@ -119,6 +120,8 @@ impl Judge {
         let takes_audits = |index: &usize| oracles[*index].0.observes.contains(&AUDIT);
         let state = State {
             auditors: (0..oracles.len()).filter(takes_audits).collect(),
+            model: Kafka::new(plan),
+            in_force: oracles.iter().map(|(rule, _)| rule.id).collect(),
             oracles,
             lossy_topics: lossy_topics.collect(),
             only: only.map(str::to_owned),
@@ -128,8 +131,6 @@ impl Judge {
             world: world.clone(),
             state: Arc::new(Mutex::new(state)),
             counts: counts.clone(),
-            ledger: Arc::default(),
-            damage,
         }
     }
 
@@ -151,10 +152,19 @@ impl Judge {
             for (index, (rule, _)) in state.oracles.iter_mut().enumerate() {
                 if rules.contains(&rule.id) {
                     rule.observes = &[];
+                    state.in_force.remove(rule.id);
                     state.auditors.retain(|auditor| *auditor != index);
                 }
             }
         });
+    }
+
+    /// Stops checking all rules that need the clients or the faults of a plan.
+    pub(crate) fn keep_model(&self) {
+        let others = ORACLES
+            .iter()
+            .filter(|oracle| !oracle.file.contains("/model/"));
+        self.suspend(&Vec::from_iter(others.map(|oracle| oracle.rule.id)));
     }
 
     /// From now on, no setting of a topic excuses the loss of an acknowledged record.
@@ -179,18 +189,16 @@ impl Judge {
         let mut coordinators = CoordinatorAudit::new(cluster);
         let may_hold_copies = cluster.is_site();
 
+        let mut written = Written::default();
+
         // A copy has the topic ids of its source, and other leader epochs.
-        let ledger = if may_hold_copies {
-            Arc::default()
-        } else {
-            self.ledger.clone()
-        };
+        if may_hold_copies {
+            self.with(|state| state.model.ignore_logs());
+        }
 
         self.world.add_auditor(
             &cluster.node_machines(),
             move |node, state: &dyn Any, step: &dyn Any| {
-                let mut ledger = ledger.lock().unwrap_or_else(PoisonError::into_inner);
-                let written = &mut ledger.written;
                 if let Some((log, step)) = state.downcast_ref().zip(step.downcast_ref()) {
                     written.follow(log, step);
                     if may_hold_copies {
@@ -207,11 +215,12 @@ impl Judge {
                     node,
                     state,
                     step,
-                    written,
+                    written: &written,
                 };
                 let mut counts = judge.counts.lock().unwrap_or_else(PoisonError::into_inner);
-                if let Some((rule, message)) = judge.with(|state| state.audit(&audit, &mut counts))
-                {
+                let time = judge.world.now();
+                let broken = judge.with(|state| state.audit(&audit, time, &mut counts));
+                if let Some((rule, message)) = broken {
                     judge
                         .world
                         .fail(rule.id, format!("on {}, {message}", node.name()));
@@ -230,19 +239,9 @@ impl Judge {
         }
     }
 
-    /// Lets `check` hold an answer against all that leaders have written.
-    pub(crate) fn check_ledger(&self, check: impl FnOnce(&mut Ledger) -> Result<(), String>) {
-        if !LEDGER.holds_in(self.damage) {
-            return;
-        }
-        let result = check(&mut self.ledger.lock().unwrap_or_else(PoisonError::into_inner));
-        self.check(&LEDGER, result);
-    }
-
-    /// The offset after the last acknowledgement that [`Judge::check_ledger`] has seen.
-    pub(crate) fn acknowledged_end(&self, id: TopicIdPartition) -> Offset {
-        let ledger = self.ledger.lock().unwrap_or_else(PoisonError::into_inner);
-        ledger.acknowledged_end(id)
+    /// The end of what is committed in the partition `id`, as far as the model knows it.
+    pub(crate) fn committed_end(&self, id: TopicIdPartition) -> Offset {
+        self.with(|state| state.model.committed_end(id))
     }
 
     /// Takes an observation made on `node`.
@@ -252,7 +251,7 @@ impl Judge {
         }
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
         counts.count(seen);
-        let broken = self.with(|state| state.observe(seen, &mut counts));
+        let broken = self.with(|state| state.observe(node, seen, &mut counts));
         drop(counts);
         if let Some((rule, message)) = broken {
             self.world.fail(rule.id, message);
@@ -267,8 +266,16 @@ impl Observer for Judge {
 }
 
 impl State {
-    fn audit(&mut self, audit: &Audit, counts: &mut Counts) -> Option<(Rule, String)> {
-        let mut first = None;
+    fn audit(
+        &mut self,
+        audit: &Audit,
+        time: Duration,
+        counts: &mut Counts,
+    ) -> Option<(Rule, String)> {
+        let mut verdicts = Verdicts::default();
+        self.model.audit(audit, time, &mut verdicts);
+        let mut first = self.count(verdicts, counts);
+
         for index in &self.auditors {
             let (rule, oracle) = &mut self.oracles[*index];
             if let Some(result) = oracle.audit(audit) {
@@ -278,9 +285,28 @@ impl State {
         first
     }
 
-    fn observe(&mut self, seen: &Observation, counts: &mut Counts) -> Option<(Rule, String)> {
-        self.tick += 1;
+    /// Counts the checks of the model, and returns the first broken rule.
+    fn count(&self, verdicts: Verdicts, counts: &mut Counts) -> Option<(Rule, String)> {
         let mut first = None;
+        for (rule, result) in verdicts.0 {
+            if self.in_force.contains(rule.id) {
+                first = first.or(counts.count_check(rule, result, self.only.as_deref()));
+            }
+        }
+        first
+    }
+
+    fn observe(
+        &mut self,
+        node: &Node,
+        seen: &Observation,
+        counts: &mut Counts,
+    ) -> Option<(Rule, String)> {
+        self.tick += 1;
+        let mut verdicts = Verdicts::default();
+        self.model.observe(node.index(), seen, &mut verdicts);
+        let mut first = self.count(verdicts, counts);
+
         let may_lose = seen
             .tp()
             .is_some_and(|tp| self.lossy_topics.contains(&tp.topic));

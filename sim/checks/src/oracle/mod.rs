@@ -1,11 +1,11 @@
 //! Oracles: the checks of every run. Clients and audits report observations ([`Observation`]), and
 //! each oracle checks one promise with them. An oracle is one file with its rule, its state and a
 //! test history that breaks the rule. Oracles use nothing but observations, and the states that
-//! components show with `audit!` ([`Audit`]).
+//! components show with `audit!` ([`Audit`]). What a node answers is judged by one model of Kafka
+//! instead, whose rules have no oracles of their own.
 
 pub mod anomaly;
 mod cause;
-mod cleanup;
 mod companion;
 pub mod direct;
 mod group;
@@ -17,7 +17,6 @@ mod metadata;
 mod model;
 mod produce;
 pub(crate) mod progress;
-mod queue;
 mod read;
 mod replication;
 mod rule;
@@ -30,6 +29,7 @@ mod transaction;
 mod trimmed;
 
 pub use judge::{Counts, Judge};
+pub(crate) use model::deliveries::STUCK_RECORD;
 pub use rule::{ALWAYS, Rule, UNLESS_CORRUPTED, UNLESS_DISKS_LOST, WITHIN_PROMISES};
 pub(crate) use security::is_denial;
 pub(crate) use state::written::batches_in;
@@ -64,9 +64,9 @@ pub struct Registered {
 }
 
 /// Registers oracle modules. Each has a `RULE`, a function `watch`, and a test that breaks the
-/// rule.
+/// rule. After them come the parts of the model, each with its rules.
 macro_rules! oracles {
-    ($($folder:ident::$module:ident,)+) => {
+    ($($folder:ident::$module:ident,)+ ; $($part:ident: $($rule:ident),+;)+) => {
         /// Every oracle. To add one, write its file and add it here and to its folder's `mod.rs`.
         pub const ORACLES: &[Registered] = TABLE;
 
@@ -75,7 +75,11 @@ macro_rules! oracles {
             rule: $folder::$module::RULE,
             file: concat!("sim/checks/src/oracle/", stringify!($folder), "/", stringify!($module), ".rs"),
             watch: $folder::$module::watch,
-        },)+];
+        },)+ $($(Registered {
+            rule: model::$part::$rule,
+            file: concat!("sim/checks/src/oracle/model/", stringify!($part), ".rs"),
+            watch: model::no_oracle,
+        },)+)+];
     };
 }
 
@@ -88,11 +92,8 @@ oracles! {
     storage::clean_stop,
     storage::stale_journal,
     storage::leader_epochs,
-    read::repeatable_read,
     read::invented,
     read::offsets,
-    read::above_high_watermark,
-    read::latest_back,
     produce::idempotent_duplicate,
     produce::idempotent_order,
     produce::order,
@@ -105,16 +106,11 @@ oracles! {
     metadata::quorum_back,
     anomaly::anomalies,
     storage::effects_dropped,
-    cleanup::latest_value,
-    cleanup::compacted_read,
     progress::liveness,
     progress::delay,
     progress::counters,
-    cleanup::log_start,
-    cleanup::retained,
     topic::reborn,
     topic::altered,
-    read::by_time,
     replication::replicas_differ,
     storage::rest_served,
     replication::in_sync,
@@ -132,12 +128,7 @@ oracles! {
     transaction::aborted_read,
     transaction::all_or_nothing,
     transaction::exactly_once,
-    transaction::stable_offset,
     model::transactions,
-    model::innocents,
-    cause::share,
-    cause::sequence,
-    cause::out_of_range,
     cause::admin,
     cause::denial,
     cause::unknown,
@@ -149,21 +140,10 @@ oracles! {
     companion::sql_result,
     companion::gave_up,
     group::one_owner,
-    group::reconciliation,
     group::member_polls,
     group::missed_by_group,
-    group::committed_offset,
     model::offsets,
     group::coordinator_state,
-    model::zombies,
-    queue::one_holder,
-    queue::final_states,
-    queue::delivery_counts,
-    queue::backoff,
-    queue::key_order,
-    queue::dead_letters,
-    queue::stuck_record,
-    queue::job_content,
     tier::retained,
     tier::covered,
     tier::garbage,
@@ -179,6 +159,17 @@ oracles! {
     state::tier_metadata,
     state::registry_state,
     state::store_state,
+    ;
+    ledger: REPEATABLE_READ;
+    writes: CAUSE_SEQUENCE, LEDGER;
+    fetches: ABOVE_HIGH_WATERMARK, STABLE_OFFSET, COMMITTED_READ, CAUSE_OUT_OF_RANGE;
+    searches: LATEST_BACK, BY_TIME;
+    cleaning: LATEST_VALUE, COMPACTED_READ;
+    deletion: LOG_START, RETAINED;
+    groups: CAUSE_GROUP, ZOMBIES, COMMITTED_OFFSET;
+    owners: RECONCILIATION;
+    deliveries: ONE_HOLDER, FINAL_STATES, DELIVERY_COUNTS, RETRY_BACKOFF, KEY_ORDER, JOB_CONTENT, STUCK_RECORD, CAUSE_SHARE;
+    queues: DEAD_LETTERS;
 }
 
 /// The rules of all oracles.

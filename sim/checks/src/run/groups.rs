@@ -8,11 +8,11 @@ use std::time::Duration;
 use milena_client::{Client, ClientError, GroupState};
 use milena_types::Offset;
 
-use super::wait::{POLL_INTERVAL, TIMEOUT, last_client, until};
+use super::wait::{TIMEOUT, last_client, until};
 use crate::observation::{Observation, OfGroup};
 use crate::plan::groups::EXPIRY_JUMP_MS;
 use crate::plan::{Plan, PlanPartition};
-use crate::workload::{MemberPlan, Register, RunContext, live, register_groups, replayed, told};
+use crate::workload::{MemberPlan, RunContext, groups_without_members, live, replayed, told};
 
 /// How often groups are described.
 const DESCRIBE_INTERVAL: Duration = Duration::from_millis(200);
@@ -35,7 +35,7 @@ pub(super) async fn check_groups(
         return Ok(());
     }
 
-    let (runtime, client) = last_client(context);
+    let (_, client) = last_client(context);
     let groups = groups(plan);
     for member in groups.values() {
         let ends = of_group(plan, member, ends);
@@ -44,21 +44,6 @@ pub(super) async fn check_groups(
 
     if plan.offsets_expire() {
         check_offsets_stay(context, plan, &client, ends).await?;
-    }
-
-    for group in register_groups(plan) {
-        let mut register = Register::new(context, &runtime, group);
-        let deadline = context.cluster.world.now() + TIMEOUT;
-
-        while !register.fetch().await {
-            if context.cluster.world.now() >= deadline {
-                return Err(format!(
-                    "the offset of group {} cannot be fetched",
-                    Register::group_id(group)
-                ));
-            }
-            runtime.sleep(POLL_INTERVAL).await;
-        }
     }
 
     compare_states(context, plan, &client).await?;
@@ -240,7 +225,7 @@ async fn find_problem(
 async fn compare_states(context: &RunContext, plan: &Plan, client: &Client) -> Result<(), String> {
     let world = &context.cluster.world;
     let deadline = world.now() + TIMEOUT;
-    let registers = register_groups(plan).into_iter().map(Register::group_id);
+    let registers = groups_without_members(plan);
     let names: Vec<String> = groups(plan)
         .into_keys()
         .map(Plan::group_id)

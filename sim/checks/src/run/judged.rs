@@ -23,6 +23,15 @@ pub fn start_judged(cluster: &Cluster, judge: Judge) {
     watch_replicas(cluster.clone());
 }
 
+/// Holds the answers of `cluster`, which has not started yet, against the model of Kafka. A wrong one
+/// ends the run. The clients can be any.
+pub fn watch_with_model(cluster: &Cluster) {
+    let judge = Judge::new(&cluster.world, cluster.plan(), None, &Default::default());
+    judge.keep_model();
+    cluster.set_judge(&judge);
+    judge.audit(cluster);
+}
+
 /// Reports the metadata quorum's epoch and high watermark, as a node knows them. An epoch counts
 /// once it is on the node's disk. Until then the node tells nobody of it, and may forget it.
 fn watch_quorum(judge: Judge, member: Cluster) {

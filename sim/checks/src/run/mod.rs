@@ -30,7 +30,7 @@ use crate::logs::keep_logs;
 use crate::oracle::{Counts, Judge};
 use crate::plan::Plan;
 use crate::workload::add_omitted_numbers;
-pub use judged::start_judged;
+pub use judged::{start_judged, watch_with_model};
 pub use script::{ScriptedRun, execute_script};
 
 /// Options for running a plan.

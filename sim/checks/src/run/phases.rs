@@ -714,7 +714,7 @@ async fn read_compacted(context: &RunContext, plan: &Plan) -> Result<(), String>
 
     let retry = plan.repairs_corruption();
     for _ in 0..2 {
-        let read = async || read_back(context, &client).await;
+        let read = async || read_back(&client).await;
         in_time(retry, &runtime, "the compacted topic", read).await?;
         runtime.sleep(COMPACTION_TIME).await;
     }

@@ -1,16 +1,13 @@
-//! The final checks of queues: each group gets time to finish all jobs, and then the jobs and the
-//! dead letters are read back.
+//! The final checks of queues: each group gets time to finish all jobs.
 
-use std::collections::BTreeMap;
-use std::str::FromStr;
 use std::time::Duration;
 
-use milena_client::{Client, ClientError, FetchOptions, Isolation, OffsetSpec, Record};
+use milena_client::{Client, ClientError, Isolation, OffsetSpec};
 use milena_runtime::Runtime;
 use milena_types::Offset;
 
 use super::wait::{POLL_INTERVAL, TIMEOUT, in_time, last_client, until};
-use crate::observation::{Job, JobContent, JobLog, Observation, OfQueue, QueueEnd};
+use crate::oracle::STUCK_RECORD;
 use crate::oracle::direct::SKIPPED_JOB;
 use crate::plan::queues::{JOB_TOPICS, Queue};
 use crate::plan::{Plan, PlanPartition};
@@ -31,7 +28,7 @@ pub(super) async fn start_last_workers(context: &RunContext, plan: &Plan) -> Res
     Ok(())
 }
 
-/// Reports the end of each queue. A run does that before the last restart of the nodes, which would
+/// Requires that each group comes to the end. A run does that before the last restart of the nodes, which would
 /// free a record that is stuck, and again after it.
 pub(super) async fn check_queues(context: &RunContext, plan: &Plan) -> Result<(), String> {
     for queue in plan.queues() {
@@ -43,11 +40,22 @@ pub(super) async fn check_queues(context: &RunContext, plan: &Plan) -> Result<()
             queue,
         };
 
-        let progress = reader.wait_until_finished().await?;
-        let read = async || reader.read_back(&progress).await;
-        let end = in_time(true, &reader.runtime, "a queue", read).await?;
-
-        context.observe(&Observation::Queue(OfQueue::End(end)));
+        for Progress {
+            tp,
+            group_start,
+            end,
+        } in reader.wait_until_finished().await?
+        {
+            let result = if group_start >= end {
+                Ok(())
+            } else {
+                Err(format!(
+                    "its group stays at {tp}@{group_start} long after all faults were repaired, and the \
+                     log ends at {end}"
+                ))
+            };
+            context.judge.check(&STUCK_RECORD, result);
+        }
         context.cluster.did("queue: read everything");
     }
     Ok(())
@@ -141,78 +149,6 @@ impl Reader<'_> {
         Ok(all)
     }
 
-    async fn read_back(&self, progress: &[Progress]) -> Result<QueueEnd, ClientError> {
-        let mut read = QueueEnd::default();
-        for partition in progress {
-            read.partitions.push(self.read_jobs(partition).await?);
-        }
-
-        if self.queue.has_letters {
-            let tp = self.queue.letters();
-            let end = self.end_of(tp).await?;
-            let letters = self
-                .read(tp, Offset::ZERO, end, Isolation::ReadUncommitted)
-                .await?;
-            for letter in letters {
-                let job = self.named_in(&letter).ok_or_else(|| {
-                    ClientError::Incomplete(format!("the dead letter {tp}@{}", letter.offset))
-                })?;
-                read.letters.push((job, letter.value));
-            }
-        }
-        Ok(read)
-    }
-
-    async fn read_jobs(&self, progress: &Progress) -> Result<JobLog, ClientError> {
-        let &Progress {
-            tp,
-            group_start,
-            end,
-        } = progress;
-
-        // Retention may have taken any job away at an earlier leader, even if this one has it.
-        let topic = self
-            .context
-            .cluster
-            .plan()
-            .topics
-            .get(usize::from(tp.topic));
-        let start = if topic.is_some_and(|topic| topic.has_retention()) {
-            end
-        } else {
-            self.context.progress.deleted(tp).unwrap_or(Offset::ZERO)
-        };
-
-        // A group that is stuck may be behind a transaction that is still open.
-        let up_to = end.min(group_start);
-        let isolation = if self.queue.reads_committed || self.queue.is_compacted {
-            Isolation::ReadCommitted
-        } else {
-            Isolation::ReadUncommitted
-        };
-        let mut records = self.read(tp, start, up_to, isolation).await?;
-
-        // Another replica may have compacted more. Only the last committed record of a key is safe.
-        let mut whole_from = start;
-        if self.queue.is_compacted {
-            let by_key = records.into_iter().map(|job| (job.key.clone(), job));
-            records = BTreeMap::from_iter(by_key).into_values().collect();
-            whole_from = end;
-        }
-
-        let content = |record: Record| {
-            let Record { key, value, .. } = record;
-            (record.offset, JobContent { key, value })
-        };
-        Ok(JobLog {
-            tp,
-            group_start,
-            end,
-            whole_from,
-            records: records.into_iter().map(content).collect(),
-        })
-    }
-
     async fn end_of(&self, tp: PlanPartition) -> Result<Offset, ClientError> {
         // A former leader that does not know its successor answers with an old offset.
         let cluster = &self.context.cluster;
@@ -227,52 +163,4 @@ impl Reader<'_> {
             .list_offsets(&topic, tp.index(), OffsetSpec::Latest, isolation);
         Ok(latest.await?.offset)
     }
-
-    async fn read(
-        &self,
-        tp: PlanPartition,
-        from: Offset,
-        to: Offset,
-        isolation: Isolation,
-    ) -> Result<Vec<Record>, ClientError> {
-        let options = FetchOptions {
-            isolation,
-            ..FetchOptions::default()
-        };
-
-        let mut records = Vec::new();
-        let mut position = from;
-        while position < to {
-            let fetched = self
-                .client
-                .fetch(&tp.topic(), tp.index(), position, &options)
-                .await?;
-            if fetched.next_offset == position {
-                // A follower learns the high watermark later.
-                self.runtime.sleep(POLL_INTERVAL).await;
-            }
-            position = fetched.next_offset;
-            records.extend(fetched.records.into_iter().filter(|job| job.offset < to));
-        }
-        Ok(records)
-    }
-
-    /// The job that `letter` names. `None` unless it is one of this queue.
-    fn named_in(&self, letter: &Record) -> Option<Job> {
-        let tp = PlanPartition {
-            topic: self.queue.topic(),
-            partition: header(letter, "partition")?,
-        };
-        let offset = Offset(header(letter, "offset")?);
-
-        let has_topic = header::<String>(letter, "topic")? == tp.topic_name();
-        let has_group = header::<String>(letter, "group")? == self.queue.group_id();
-        (has_topic && has_group).then_some(Job { tp, offset })
-    }
-}
-
-fn header<T: FromStr>(letter: &Record, name: &str) -> Option<T> {
-    let key = format!("__dlq.errors.{name}");
-    let header = letter.headers.iter().find(|header| header.key == key)?;
-    str::from_utf8(header.value.as_deref()?).ok()?.parse().ok()
 }

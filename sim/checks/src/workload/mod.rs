@@ -29,8 +29,8 @@ pub(crate) use group_state::{replayed, told};
 pub(crate) use member::{MemberPlan, live};
 pub(crate) use milena_sim_cluster::client::{BROKERS_CHOICE, read_committed};
 pub(crate) use operation::{
-    AdminConnection, Register, add_omitted_numbers, companion, perform, read_act, read_back,
-    read_lives, read_restored, register_groups, show_configs, start_last_worker,
+    AdminConnection, add_omitted_numbers, companion, groups_without_members, perform, read_act,
+    read_back, read_lives, read_restored, show_configs, start_last_worker,
 };
 pub use operation::{OPERATIONS, Operation, Work};
 pub(crate) use partitions::{probe, read_all, replicas, report_epochs, report_files};

@@ -12,13 +12,12 @@ use milena_wire::{ApiKey, Message, MessageVisitor, every_message, frame};
 use milena_world::Frame;
 
 use super::Cluster;
-use super::share_traffic::ShareTraffic;
 use crate::observation::{Call, Observation, Observer, Reply, errors_in};
 use crate::plan::security::CLIENT_IDS;
-use crate::plan::{BROKER_PORT, PORT};
+use crate::plan::{BROKER_PORT, OUTSIDE_PORT, PORT};
 
-/// The requests that are most of the traffic and change nothing. Only their final errors are
-/// reported.
+/// The requests that are most of the traffic and change nothing. Only their responses are
+/// reported, and of those about the cluster only the final errors.
 const READS: [ApiKey; 4] = [
     ApiKey::ApiVersions,
     ApiKey::Fetch,
@@ -48,7 +47,7 @@ impl Cluster {
     pub(super) fn watch_client_traffic(&self, judge: &Arc<dyn Observer>) {
         let tap = self
             .world
-            .tap(&[PORT, BROKER_PORT])
+            .tap(&[PORT, BROKER_PORT, OUTSIDE_PORT])
             .only_at(&self.node_machines());
         let mut reader = Reader {
             cluster: self.clone(),
@@ -57,7 +56,6 @@ impl Cluster {
             error_readers: error_readers(),
             unanswered: BTreeMap::new(),
             number: 0,
-            shares: ShareTraffic::new(self.plan.queues()),
         };
 
         self.spawn("watch-client-traffic", async move {
@@ -83,7 +81,6 @@ struct Reader {
     unanswered: BTreeMap<(u64, i32), (Arc<Call>, Option<Offset>)>,
     /// The number of the last call or reply.
     number: u64,
-    shares: ShareTraffic,
 }
 
 impl Reader {
@@ -133,10 +130,6 @@ impl Reader {
         self.unanswered
             .insert(key, (call.clone(), progress.applied_by_all));
 
-        let broker = self.member_on(sent.to.index())?.clone();
-        if let Some(what) = self.shares.asked(&broker, &call) {
-            self.judge.observe(&sent.from, &Observation::Queue(what));
-        }
         if !is_read {
             self.judge.observe(&sent.from, &Observation::Asked(call));
         }
@@ -153,7 +146,7 @@ impl Reader {
         let errors = self.error_readers.get(&call.api)?(call.api, call.version, &body)?;
 
         let is_final = errors.iter().any(|code| !code.is_retriable());
-        if !is_final && READS.contains(&call.api) {
+        if !is_final && matches!(call.api, ApiKey::ApiVersions | ApiKey::Metadata) {
             return None;
         }
 
@@ -176,10 +169,6 @@ impl Reader {
             is_steady: applied_by_all == Some(end) && !has_unread_changes,
         };
 
-        let broker = self.member_on(sent.from.index())?.clone();
-        if let Some(what) = self.shares.answered(&broker, &reply) {
-            self.judge.observe(&sent.from, &Observation::Queue(what));
-        }
         self.judge
             .observe(&sent.from, &Observation::Answered(reply));
         Some(())

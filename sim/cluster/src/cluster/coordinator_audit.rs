@@ -8,9 +8,7 @@ use milena_types::{LeaderEpoch, Offset};
 use milena_world::Node;
 
 use super::Cluster;
-use super::share_traffic::released;
 use crate::observation::{Observation, OfCoordinator};
-use crate::plan::queues::{self, Queue};
 
 /// Follows the steps of all coordinators of a cluster.
 pub struct CoordinatorAudit {
@@ -18,8 +16,6 @@ pub struct CoordinatorAudit {
     /// The log that each coordinator has loaded and written, without compaction: an entry for each
     /// offset from 0 on.
     logs: BTreeMap<Leadership, Vec<CoordinatorEntry>>,
-    /// The queues whose stored releases are reported too.
-    queues: Vec<Queue>,
 }
 
 impl CoordinatorAudit {
@@ -28,7 +24,6 @@ impl CoordinatorAudit {
         CoordinatorAudit {
             cluster: cluster.clone(),
             logs: BTreeMap::new(),
-            queues: cluster.plan.queues(),
         }
     }
 
@@ -67,12 +62,6 @@ impl CoordinatorAudit {
             CoordinatorStep::Writes(entries) => {
                 if let Some(log) = self.logs.get_mut(leadership) {
                     log.extend_from_slice(entries);
-                }
-
-                if leadership.partition.starts_with(queues::STATE_TOPIC) {
-                    for what in entries.iter().filter_map(|one| released(&self.queues, one)) {
-                        host.observe(&Observation::Queue(what));
-                    }
                 }
             }
             CoordinatorStep::Appended(_) => {}

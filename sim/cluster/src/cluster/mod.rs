@@ -20,7 +20,6 @@ mod recovery_points;
 mod scripted;
 mod served;
 mod services;
-mod share_traffic;
 mod site;
 mod tier_audit;
 mod topic_history;

@@ -1,7 +1,7 @@
 //! Faults. A fault is a value with a time and belongs to a family. A family is one file: it draws
 //! faults for a seed and implements them. A fault ends by itself, and everything is repaired at the
 //! end of the fault phase. Faults must not depend on the state of the system under test, except
-//! that some wait for the moment at which they strike.
+//! that some wait for the moment at which they strike, or for the role of their node.
 
 mod clock;
 mod coordinator;
@@ -111,6 +111,7 @@ static TABLE: &[&Family] = &[
     &disk::tamper::FAMILY,
     &process::unregister::FAMILY,
     &disk::old_disk::FAMILY,
+    &process::strike::FAMILY,
 ];
 
 fn kinds() -> impl Iterator<Item = &'static Kind> {

@@ -100,6 +100,7 @@ pub struct GroupState {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum OfGroup {
     /// An event of members that send their own heartbeats (KIP-848).
+    #[deprecated = "nothing reports this; the model sees the decision itself"]
     Heartbeats(OfHeartbeats),
     /// The members have committed the ends of these partitions, and nothing is written any more.
     AtEnd {
@@ -196,18 +197,11 @@ impl fmt::Display for OfMember {
 
 impl fmt::Display for OfRegister {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            OfRegister::Sent { offset } => write!(f, "commit offset {offset}"),
-            OfRegister::Acked { offset } => write!(f, "committed offset {offset}"),
-            OfRegister::Fetched {
-                offset: Some(offset),
-                ..
-            } => write!(f, "fetched offset {offset}"),
-            OfRegister::Fetched { offset: None, .. } => f.write_str("fetched no offset"),
-        }
+        write!(f, "{self:?}")
     }
 }
 
+#[allow(deprecated, reason = "it shows every variant")]
 impl fmt::Display for OfGroup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

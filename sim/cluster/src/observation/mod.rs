@@ -1,5 +1,8 @@
 //! Observations: what clients and audits report to oracles. Values only.
 
+// Showing and naming an observation takes every variant.
+#![allow(deprecated)]
+
 mod access;
 mod admin;
 mod companion;
@@ -310,6 +313,7 @@ pub enum Observation {
         broker: Option<Offset>,
     },
     /// A record with a key is given to the producer of the compacted topic.
+    #[deprecated = "nothing reports this; the model sees the decision itself"]
     KeyedSent {
         /// Its number, which rises in the order of sending.
         number: u64,
@@ -321,6 +325,7 @@ pub enum Observation {
         at: Duration,
     },
     /// It was acknowledged.
+    #[deprecated = "nothing reports this; the model sees the decision itself"]
     KeyedAcked {
         /// Its number.
         number: u64,
@@ -328,6 +333,7 @@ pub enum Observation {
         offset: Offset,
     },
     /// A consumer of the compacted topic got records.
+    #[deprecated = "nothing reports this; the model sees the decision itself"]
     KeyedFollowed {
         /// The requested offset.
         from: Offset,
@@ -337,6 +343,7 @@ pub enum Observation {
         records: Vec<KeyedRecord>,
     },
     /// The compacted topic was read completely.
+    #[deprecated = "nothing reports this; the model sees the decision itself"]
     KeyedRead {
         /// When the read began, in ticks.
         asked: u64,
@@ -371,6 +378,7 @@ pub enum Observation {
         what: OfGroup,
     },
     /// An event of the committed offset of a group without members.
+    #[deprecated = "nothing reports this; the model sees the decision itself"]
     Register {
         /// The number of the group.
         group: u16,
@@ -647,20 +655,8 @@ impl fmt::Display for Observation {
                 write!(f, "acknowledged {record} at {tp}@{offset}{durable}")
             }
             Self::Failed { record, reason } => write!(f, "failed {record}: {reason}"),
-            Self::KeyedSent {
-                number,
-                key,
-                is_tombstone,
-                ..
-            } => {
-                let what = if *is_tombstone { "tombstone" } else { "value" };
-                write!(f, "send #{number} to {COMPACTED}, a {what} of key {key}")
-            }
-            Self::KeyedAcked { number, offset } => {
-                write!(f, "acknowledged #{number} at {COMPACTED}@{offset}")
-            }
-            Self::KeyedFollowed { from, to, records } => {
-                write!(f, "fetched {COMPACTED}@{from}: to {to}:{}", keyed(records))
+            Self::KeyedSent { .. } | Self::KeyedAcked { .. } | Self::KeyedFollowed { .. } => {
+                write!(f, "{self:?}")
             }
             Self::KeyedRead { end, records, .. } => {
                 write!(
@@ -908,7 +904,6 @@ impl Observation {
     pub fn is_traced(&self) -> bool {
         match self {
             Observation::Asked(_) => false,
-            Observation::Queue(what) => what.has_news(),
             Observation::Answered(reply) => reply.final_errors().next().is_some(),
             _ => true,
         }

@@ -1,5 +1,5 @@
-//! Observations of queues: what the members of a share group ask leaders and are told, and what the
-//! logs have at the end. Values only.
+//! Observations of queues. Only [`OfQueue::Got`] is reported: the model sees the rest where a leader
+//! decides it, and the other types stay for programs that name them.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,15 +16,19 @@ use crate::plan::PlanPartition;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum OfQueue {
     /// A member sends ShareFetch or ShareAcknowledge.
+    #[deprecated = "nothing reports this; the model sees the decision itself"]
     Asked(Arc<ShareCall>),
     /// A broker answers it, in a share session that is still open. The member may never get that.
+    #[deprecated = "nothing reports this; the model sees the decision itself"]
     Answered(ShareReply),
     /// A share coordinator is about to store that these records were released, each after so many
     /// deliveries.
+    #[deprecated = "nothing reports this; the model sees the decision itself"]
     Released(Vec<(Job, i16)>),
     /// The application of a worker got a record with this value.
     Got(Job, Option<Bytes>),
     /// The group had time to finish all records, and the logs were read.
+    #[deprecated = "nothing reports this; the model sees the decision itself"]
     End(QueueEnd),
 }
 
@@ -163,20 +167,6 @@ impl JobLog {
     }
 }
 
-impl OfQueue {
-    /// Whether it says something about a record. Most fetches find none.
-    pub(crate) fn has_news(&self) -> bool {
-        match self {
-            OfQueue::Asked(call) => !call.verdicts.is_empty(),
-            OfQueue::Answered(reply) => {
-                let has_records = |answer: &PartitionAnswer| !answer.acquired.is_empty();
-                !reply.call.verdicts.is_empty() || reply.partitions.iter().any(has_records)
-            }
-            OfQueue::Released(_) | OfQueue::Got(..) | OfQueue::End(_) => true,
-        }
-    }
-}
-
 impl fmt::Display for Job {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}@{}", self.tp, self.offset)
@@ -186,52 +176,14 @@ impl fmt::Display for Job {
 impl fmt::Display for OfQueue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            OfQueue::Asked(call) => {
-                write!(f, "member {} says:", call.member)?;
-                for (job, verdict) in &call.verdicts {
-                    write!(f, " {verdict:?} {job}")?;
-                }
-                Ok(())
-            }
-            OfQueue::Answered(reply) => reply.fmt(f),
-            OfQueue::Released(jobs) => {
-                f.write_str("storing as released:")?;
-                for (job, count) in jobs {
-                    write!(f, " {job} ({count})")?;
-                }
-                Ok(())
-            }
             OfQueue::Got(job, _) => write!(f, "got {job}"),
-            OfQueue::End(end) => {
-                write!(f, "read {} dead letters", end.letters.len())?;
-                for log in &end.partitions {
-                    write!(
-                        f,
-                        ", {} is finished to {} of {}",
-                        log.tp, log.group_start, log.end
-                    )?;
-                }
-                Ok(())
-            }
+            other => write!(f, "{other:?}"),
         }
     }
 }
 
 impl fmt::Display for ShareReply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "member {} is told:", self.call.member)?;
-        for answer in &self.partitions {
-            let tp = answer.tp;
-            for (job, verdict) in self.call.verdicts.iter().filter(|(job, _)| job.tp == tp) {
-                match answer.acknowledged {
-                    ErrorCode::None => write!(f, " {verdict:?} {job} succeeded")?,
-                    code => write!(f, " {verdict:?} {job} {}", code.name())?,
-                }
-            }
-            for (offset, count) in &answer.acquired {
-                write!(f, " acquired {tp}@{offset} ({count})")?;
-            }
-        }
-        Ok(())
+        write!(f, "{self:?}")
     }
 }

@@ -119,7 +119,7 @@ impl Plan {
 
     /// Whether it has members of both protocols.
     pub fn mixes_protocols(&self) -> bool {
-        let mut has_classic = self.acts.iter().any(|act| act.kind == CLASSIC_MEMBER);
+        let mut has_classic = false;
         let mut has_consumer = false;
         for member in self.acts.iter().filter(|act| act.kind == GROUP_MEMBER) {
             let assignor: MemberAssignor = member.argument("assignor");

@@ -49,6 +49,8 @@ pub const CONTROLLER_PORT: u16 = 9093;
 pub const MOVED_CONTROLLER_PORT: u16 = 9193;
 /// The port of the broker listener, if a plan has one.
 pub(crate) const BROKER_PORT: u16 = 9094;
+/// The port at which a served cluster gets the connections of real clients.
+pub const OUTSIDE_PORT: u16 = 9095;
 /// The port of the `metrics://` listener, if a plan has one.
 pub const METRICS_PORT: u16 = 9404;
 /// The largest replication factor (`default.replication.factor`).

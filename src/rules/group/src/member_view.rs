@@ -1,7 +1,9 @@
 //! A member of a group of any type, as the simulator sees it.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use milena_types::TopicId;
 use milena_wire::Str;
 
 /// How a group, or one of its members, gets its work.
@@ -37,4 +39,8 @@ pub struct MemberView {
     pub is_revoking: bool,
     /// The assignors that the member of a classic group supports.
     pub assignors: Vec<Str>,
+    /// The partitions that the member of a consumer group owns, each with the epoch since which it does.
+    pub partitions: BTreeMap<(TopicId, i32), i32>,
+    /// The partitions that it is to own.
+    pub target: BTreeSet<(TopicId, i32)>,
 }

@@ -79,6 +79,7 @@ fn classic_view(group: &Classic) -> GroupView {
             rebalance_timeout: millis(member.rebalance_timeout),
             is_revoking: false,
             assignors: assignors.collect(),
+            ..MemberView::default()
         };
         members.insert(id.clone(), view);
     }

@@ -53,6 +53,7 @@ pub use milena_coordinator::{
     CoordinatorStep, Decision, Entry as CoordinatorEntry, Leadership, Occasion,
 };
 pub use mirror_status::MirrorStatus;
+pub use partition::audit::{PartitionStep, ReplicaView};
 pub use partition::copying::Expected;
 pub use partition::read::Readable;
 pub use partition::refused::Refused;
@@ -60,4 +61,5 @@ pub use partition::{Partition, Standing};
 pub use placement::stopped_logs::{StoppedLog, StoppedLogs};
 pub use service::{BrokerService, SERVED};
 pub use share::DeliveryEpochs;
+pub use share::audit::{AcknowledgedRange, ShareDecision, ShareStep};
 pub use snapshot::{Hosted, Snapshot};

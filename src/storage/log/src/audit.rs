@@ -1,7 +1,9 @@
 //! What a log shows the simulator with `audit!`.
 
+use std::ops::Range;
+
 use bytes::Bytes;
-use milena_types::Offset;
+use milena_types::{Offset, Timestamp};
 
 use crate::Log;
 use crate::names::{SegmentFile, join, segment_file};
@@ -23,6 +25,23 @@ pub enum LogStep {
     Expired,
     /// It is about to replace the records below this offset by compacted ones.
     Compacts(Offset),
+    /// It is about to replace segments by a cleaned one.
+    Swaps {
+        /// The offsets of the segments.
+        offsets: Range<Offset>,
+        /// The path of the new segment on the log's disk.
+        batches: String,
+        /// The path of its transaction index, if it has one.
+        aborted: Option<String>,
+    },
+    /// A cleaning has come as far as this offset.
+    Cleaned(Offset),
+    /// It is about to raise its start to this offset.
+    Starts(Offset),
+    /// Retention is about to delete what is due at this time.
+    Retains(Timestamp),
+    /// Retention has deleted what was due, and could go as far as this offset.
+    Retained(Offset),
 }
 
 impl Log {

@@ -9,15 +9,7 @@ use milena_types::{
     ErrorCode, NodeId, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp, Uuid,
 };
 use milena_wire::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
-use milena_wire::messages::delete_records_request::{
-    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
-};
 use milena_wire::messages::end_txn_request::EndTxnRequest;
-use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
-use milena_wire::messages::fetch_response::{FetchResponse, FetchableTopicResponse, PartitionData};
-use milena_wire::messages::incremental_alter_configs_request::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
-};
 use milena_wire::messages::partition_record::PartitionRecord;
 use milena_wire::messages::produce_request::{
     PartitionProduceData, ProduceRequest, TopicProduceData,
@@ -27,7 +19,7 @@ use milena_wire::messages::produce_response::{
 };
 use milena_wire::messages::topic_record::TopicRecord;
 use milena_wire::metadata_record::MetadataRecord;
-use milena_wire::{Records, Request, Str, encode};
+use milena_wire::{Records, Request, encode};
 
 use crate::observation::{Call, Observation, Reply};
 use crate::oracle::history::fires_in;
@@ -52,6 +44,14 @@ impl Wire {
         fires_in(&plan, &self.history)
     }
 
+    /// The last response.
+    pub(crate) fn reply(&self) -> Reply {
+        match self.history.last() {
+            Some(Observation::Answered(reply)) => reply.clone(),
+            _ => panic!("it has no response"),
+        }
+    }
+
     pub(crate) fn into_history(self) -> Vec<Observation> {
         self.history
     }
@@ -65,23 +65,8 @@ impl Wire {
         self.exchange(5, &request, &Default::default(), code)
     }
 
-    /// A batch of a transaction, in a version of Produce.
-    pub(crate) fn write_at(self, version: i16, sequence: i32, code: ErrorCode) -> Wire {
-        self.send_batch(version, Some(ID.into()), sequence, code)
-    }
-
     /// A record of an idempotent producer. Its offset is its sequence.
     pub(super) fn produce(self, sequence: i32, code: ErrorCode) -> Wire {
-        self.send_batch(11, None, sequence, code)
-    }
-
-    fn send_batch(
-        self,
-        version: i16,
-        transactional_id: Option<Str>,
-        sequence: i32,
-        code: ErrorCode,
-    ) -> Wire {
         let mut batch = BatchBuilder::new(Compression::None).producer(
             ProducerId(PRODUCER),
             ProducerEpoch(0),
@@ -90,7 +75,6 @@ impl Wire {
         batch.append(Timestamp(0), None, None, &[]);
 
         let request = ProduceRequest {
-            transactional_id,
             acks: -1,
             topic_data: vec![TopicProduceData {
                 name: TOPIC.into(),
@@ -114,65 +98,7 @@ impl Wire {
             }],
             ..Default::default()
         };
-        self.exchange(version, &request, &response, code)
-    }
-
-    pub(super) fn out_of_range(self, fetch_offset: i64) -> Wire {
-        let code = ErrorCode::OffsetOutOfRange;
-        let request = FetchRequest {
-            topics: vec![FetchTopic {
-                topic: TOPIC.into(),
-                partitions: vec![FetchPartition {
-                    fetch_offset,
-                    ..Default::default()
-                }],
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-        let response = FetchResponse {
-            responses: vec![FetchableTopicResponse {
-                topic: TOPIC.into(),
-                partitions: vec![PartitionData {
-                    error_code: code.code(),
-                    ..Default::default()
-                }],
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-        self.exchange(12, &request, &response, code)
-    }
-
-    pub(super) fn delete_records(self, offset: i64) -> Wire {
-        let request = DeleteRecordsRequest {
-            topics: vec![DeleteRecordsTopic {
-                name: TOPIC.into(),
-                partitions: vec![DeleteRecordsPartition {
-                    offset,
-                    ..Default::default()
-                }],
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-        self.exchange(2, &request, &Default::default(), OK)
-    }
-
-    pub(super) fn compact(self) -> Wire {
-        let request = IncrementalAlterConfigsRequest {
-            resources: vec![AlterConfigsResource {
-                resource_name: TOPIC.into(),
-                configs: vec![AlterableConfig {
-                    name: "cleanup.policy".into(),
-                    value: Some("compact".into()),
-                    ..Default::default()
-                }],
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-        self.exchange(1, &request, &Default::default(), OK)
+        self.exchange(11, &request, &response, code)
     }
 
     pub(super) fn create(self, name: &'static str, code: ErrorCode) -> Wire {

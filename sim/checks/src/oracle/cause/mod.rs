@@ -9,10 +9,7 @@ pub(super) mod admin;
 pub(super) mod denial;
 #[cfg(test)]
 pub(super) mod history;
-mod logs;
-pub(super) mod out_of_range;
-pub(super) mod sequence;
-pub(super) mod share;
+pub(super) mod logs;
 pub(super) mod unknown;
 
 use milena_mirror_rules::backup::Placement;
@@ -35,12 +32,10 @@ enum Subject {
     Admin,
     /// The members and offsets of a group. The model judges these where they are decided.
     Group,
-    /// An offset outside of a log.
-    OutOfRange,
+    /// The offsets of a log, and the sequences and epochs of its producers. The model judges these.
+    Log,
     /// A login or a permission.
     Security,
-    /// The sequence or epoch of a producer in a partition.
-    Sequence,
     /// The records that a member of a share group holds.
     Share,
     /// A transaction or its producer.
@@ -81,15 +76,15 @@ fn subject(call: &Call, code: ErrorCode) -> Option<Subject> {
         | (PushTelemetry, UnknownSubscriptionId)
         | (AddPartitionsToTxn, OperationNotAttempted) => Subject::Expected,
 
-        (Fetch | DeleteRecords, OffsetOutOfRange) => Subject::OutOfRange,
+        (Fetch | DeleteRecords, OffsetOutOfRange) => Subject::Log,
 
         (
             ShareFetch | ShareAcknowledge,
             InvalidRecordState | InvalidRequest | UnknownServerError,
         ) => Subject::Share,
 
-        (Produce, OutOfOrderSequenceNumber) => Subject::Sequence,
-        (Produce, InvalidProducerEpoch) if !has_transactional_id(call) => Subject::Sequence,
+        (Produce, OutOfOrderSequenceNumber) => Subject::Log,
+        (Produce, InvalidProducerEpoch) if !has_transactional_id(call) => Subject::Log,
 
         (
             InitProducerId | AddPartitionsToTxn | AddOffsetsToTxn | TxnOffsetCommit | Produce
@@ -158,6 +153,11 @@ fn subject(call: &Call, code: ErrorCode) -> Option<Subject> {
 fn errors_about(reply: &Reply, wanted: Subject) -> impl Iterator<Item = ErrorCode> {
     let errors = reply.final_errors();
     errors.filter(move |code| subject(&reply.call, *code) == Some(wanted))
+}
+
+/// The final errors of `reply` about the records of a share group.
+pub(super) fn errors_of_queue(reply: &Reply) -> impl Iterator<Item = ErrorCode> {
+    errors_about(reply, Subject::Share)
 }
 
 /// The error with which `reply` refuses a member, if only its coordinator can have decided that.

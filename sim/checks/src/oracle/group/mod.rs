@@ -1,8 +1,6 @@
 //! Oracles of consumer groups and their committed offsets.
 
-pub(super) mod committed_offset;
 pub(super) mod coordinator_state;
 pub(super) mod member_polls;
 pub(super) mod missed_by_group;
 pub(super) mod one_owner;
-pub(super) mod reconciliation;

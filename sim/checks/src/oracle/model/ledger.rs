@@ -1,279 +1,270 @@
-//! The model of a partition: every batch that its leaders have appended. It judges what a client
-//! reads, whatever that client or any other has done before. Each batch has one record.
+//! The facts about all partitions of a cluster. A record is committed once any replica says so, and
+//! from then on every replica must have that record at its offset (L9).
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
+use std::time::Duration;
 
 use bytes::Bytes;
-use milena_batch::Batch;
-use milena_types::{Offset, ProducerId, TopicIdPartition};
-use milena_wire::messages::fetch_response::PartitionData;
+use milena_batch::Record;
+use milena_broker::{PartitionStep, ReplicaView};
+use milena_types::{Offset, PartitionIndex, TopicId, TopicIdPartition, TopicPartition};
+use milena_wire::Str;
+use milena_wire::group_record::GroupRecord;
 
-use crate::oracle::state::replay::records_in;
-use crate::oracle::state::written::{Batches, Written, batches_in, marker_in};
+use super::partition::Partition;
+use super::{Verdicts, deletion, rule, searches};
+use crate::oracle::state::written::Batches;
+use crate::oracle::{Audit, Rule};
+use crate::plan::topics::GROUPS_TOPIC;
+use crate::plan::{DataLoss, Plan};
 
-/// The partitions of a cluster.
-#[derive(Default)]
-pub(crate) struct Ledger {
-    pub(in crate::oracle) written: Written,
-    /// The batches that clients were told to be stored, by their offsets.
-    acknowledged: BTreeMap<TopicIdPartition, BTreeMap<Offset, Batch>>,
+pub(crate) const REPEATABLE_READ: Rule = rule(
+    "repeatable-read",
+    &["L9", "E6 inconsistent-offsets"],
+    "A committed record stays at its offset, and every fetch returns it as it was written",
+);
+
+/// A group, a partition by its name, and an offset.
+pub(super) type GroupOffset = (String, String, Offset);
+
+pub(super) struct Ledger {
+    /// It lacks the partitions that have lost committed records, and those whose records came from
+    /// another cluster or from an object store.
+    partitions: BTreeMap<TopicIdPartition, Partition>,
+    unknown: BTreeMap<TopicIdPartition, TopicPartition>,
+    pub ignores_logs: bool,
+    /// The log with this name that each machine has opened last, and when it replaced another one.
+    opened: BTreeMap<(usize, String), (TopicIdPartition, Duration)>,
+    /// Whether each topic of the plan, and whether any other one, may lose committed records.
+    may_lose: BTreeMap<String, bool>,
+    others_may_lose: bool,
+    /// The committed dead letters with their values.
+    pub letters: BTreeMap<GroupOffset, Option<Bytes>>,
+    /// The committed records about offsets: the group, the index of the partition, and the offset.
+    pub commits: BTreeSet<(Str, i32, i64)>,
 }
 
 impl Ledger {
-    /// Checks that `sent` is at `offset` of the partition `name`, in one of the topics of that name.
-    pub(crate) fn acknowledge(
-        &mut self,
-        name: &str,
-        offset: Offset,
-        sent: Batch,
-    ) -> Result<(), String> {
-        let mut is_stored = false;
-        for (id, life) in self.written.0.iter().filter(|(_, life)| life.name == name) {
-            let Some(log) = life.newest() else {
-                return Ok(());
-            };
-            is_stored |= has_batch(log, offset, &sent);
+    pub(super) fn new(plan: &Plan) -> Ledger {
+        let topics = 0..plan.topics.len() as u16;
+        let may_lose: BTreeMap<String, bool> = topics
+            .map(|topic| (Plan::topic_name(topic), plan.may_lose_records(topic)))
+            .collect();
 
-            // Only the record tells the topics apart, since a producer begins each with sequence 0.
-            let place = place_of(log, offset);
-            if place.is_some_and(|place| content(&log[place]) == content(&sent)) {
-                self.acknowledged
-                    .entry(*id)
-                    .or_default()
-                    .insert(offset, sent.clone());
-            }
-        }
+        // The operator of a run then elects leaders uncleanly where new topics have none.
+        let loses_synced_data = plan
+            .faults_of_nodes()
+            .any(|fault| fault.data_loss() >= DataLoss::Corruption);
+        let needs_operator = plan.nodes > 1 && (plan.disks > 1 || loses_synced_data);
 
-        if !is_stored {
-            return Err(format!(
-                "{name} has acknowledged a record at {offset}, where it is not"
-            ));
+        Ledger {
+            partitions: BTreeMap::new(),
+            unknown: BTreeMap::new(),
+            ignores_logs: false,
+            opened: BTreeMap::new(),
+            may_lose,
+            others_may_lose: needs_operator || plan.recovers_quorum(),
+            letters: BTreeMap::new(),
+            commits: BTreeSet::new(),
         }
-        Ok(())
     }
 
-    /// Checks the answer to a fetch from the offset `from` on.
-    pub(crate) fn check_fetch(
+    pub(super) fn get(&self, id: TopicIdPartition) -> Option<&Partition> {
+        self.partitions.get(&id)
+    }
+
+    pub(super) fn get_mut(&mut self, id: TopicIdPartition) -> Option<&mut Partition> {
+        self.partitions.get_mut(&id)
+    }
+
+    /// A partition of a topic that is never created twice.
+    pub(super) fn named(&self, name: &TopicPartition) -> Option<&Partition> {
+        self.partitions.values().find(|one| one.name == *name)
+    }
+
+    pub(super) fn knows(&self, name: &str) -> bool {
+        !self.ignores_logs && self.unknown.values().all(|other| other.to_string() != name)
+    }
+
+    pub(super) fn knows_all(&self) -> bool {
+        !self.ignores_logs && self.unknown.is_empty()
+    }
+
+    /// The partition that a request to `machine` names, with the states that its replica has had since
+    /// the request was `sent`. Depending on its version, a request has the name of a topic or its id.
+    pub(super) fn asked_of(
         &self,
-        id: TopicIdPartition,
-        from: Offset,
-        reads_committed: bool,
-        answer: &PartitionData,
-    ) -> Result<(), String> {
-        let Some((history, log)) = self
-            .written
-            .get(id)
-            .and_then(|one| Some((one, one.newest()?)))
-        else {
-            return Ok(());
+        machine: usize,
+        sent: Duration,
+        (topic, topic_id): (&str, TopicId),
+        index: i32,
+    ) -> Option<(&Partition, Vec<ReplicaView>)> {
+        let id = if topic_id.is_zero() {
+            let (id, since) = self.opened.get(&(machine, format!("{topic}-{index}")))?;
+            (*since < sent).then_some(*id)?
+        } else {
+            let partition = PartitionIndex(index);
+            TopicIdPartition {
+                topic_id,
+                partition,
+            }
         };
 
-        let name = &history.name;
-        let mut acknowledged = self.acknowledged.get(&id).into_iter().flatten();
-        if let Some((offset, _)) =
-            acknowledged.find(|(offset, sent)| !has_batch(log, **offset, sent))
-        {
-            return Err(format!(
-                "{name} has lost the acknowledged record at {offset}"
-            ));
-        }
-        check_batches(log, history.compacted_to, from, reads_committed, answer)
-            .map_err(|problem| format!("in a fetch of {name} from {from}, {problem}"))
+        let partition = self.get(id)?;
+        let views = partition.views_since(machine, sent);
+        (!views.is_empty()).then_some((partition, views))
     }
 
-    /// The offset that a reader of the whole partition must reach.
-    pub(crate) fn acknowledged_end(&self, id: TopicIdPartition) -> Offset {
-        let last = self
-            .acknowledged
-            .get(&id)
-            .and_then(|all| all.keys().next_back());
-        last.map_or(Offset::ZERO, |offset| offset.next())
+    pub(super) fn audit(&mut self, audit: &Audit, time: Duration, verdicts: &mut Verdicts) {
+        let Some((id, step)) = audit.of::<TopicIdPartition, PartitionStep>() else {
+            return;
+        };
+
+        let machine = audit.node.index();
+        match step {
+            PartitionStep::Opens(name) => self.open(machine, *id, name, time),
+            PartitionStep::Stands(view) => {
+                let history = audit.written.get(*id).zip(view.committed_epoch);
+                let own =
+                    history.and_then(|(all, epoch)| all.up_to(Some(epoch), view.high_watermark));
+                self.follow_commits(*id, view, own, verdicts);
+                self.follow_view(machine, *id, (time, *view), verdicts);
+            }
+            PartitionStep::Deletes(to) => {
+                if let Some(partition) = self.get_mut(*id) {
+                    partition.deleted_below = partition.deleted_below.max(*to);
+                }
+            }
+            PartitionStep::Produces { .. } | PartitionStep::Answers(_) => {}
+        }
     }
-}
 
-/// What has become of a batch.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Fate {
-    Committed,
-    Aborted,
-    Open,
-    Marker,
-}
-
-/// Whether `log` has the batch `sent` at `offset`. A retry gets the offset of the first batch with
-/// its sequence, whose record may be another one.
-fn has_batch(log: &Batches, offset: Offset, sent: &Batch) -> bool {
-    let producer = |batch: &Batch| {
-        let header = &batch.header;
-        (
-            header.producer_id,
-            header.producer_epoch,
-            header.base_sequence,
-        )
-    };
-    let Some(place) = place_of(log, offset) else {
-        return false;
-    };
-
-    let is_idempotent = sent.header.producer_id.is_idempotent();
-    producer(&log[place]) == producer(sent)
-        && (is_idempotent || content(&log[place]) == content(sent))
-}
-
-/// The cleaner has seen `log` up to `compacted_to`.
-fn check_batches(
-    log: &Batches,
-    compacted_to: Offset,
-    from: Offset,
-    reads_committed: bool,
-    answer: &PartitionData,
-) -> Result<(), String> {
-    let bytes = answer
-        .records
-        .clone()
-        .and_then(|records| records.into_bytes());
-    let mut aborted = answer.aborted_transactions.clone().unwrap_or_default();
-    let mut skipped_producers = BTreeSet::new();
-    let mut next = from;
-
-    for batch in batches_in(&[bytes.unwrap_or_default()]) {
-        // This is how a consumer with read_committed decides what to skip.
-        let offset = batch.header.base_offset;
-        let producer = batch.header.producer_id;
-        let begun = aborted.extract_if(.., |transaction| transaction.first_offset <= offset.get());
-        skipped_producers.extend(begun.map(|transaction| ProducerId(transaction.producer_id)));
-        if marker_in(&batch).is_some_and(|marker| !marker.committed) {
-            skipped_producers.remove(&producer);
+    pub(super) fn open(
+        &mut self,
+        machine: usize,
+        id: TopicIdPartition,
+        name: &TopicPartition,
+        time: Duration,
+    ) {
+        let opened = self.opened.entry((machine, name.to_string()));
+        let last = opened.or_insert((id, Duration::ZERO));
+        if last.0 != id {
+            *last = (id, time);
         }
 
-        // The cleaner leaves an empty batch to keep the state of its producer.
-        let is_empty = batch.header.records_count == 0;
-        let end = batch.header.next_offset();
-        check_missing(log, compacted_to, next..if is_empty { end } else { offset })?;
-        next = end;
-        if is_empty {
-            continue;
+        if !self.ignores_logs && !self.unknown.contains_key(&id) {
+            let partition = self.partitions.entry(id);
+            partition.or_insert_with(|| Partition::new(name.clone()));
+        }
+    }
+
+    /// Takes what a replica has below its high watermark, which is its `own` log if that is known.
+    pub(super) fn follow_commits(
+        &mut self,
+        id: TopicIdPartition,
+        view: &ReplicaView,
+        own: Option<&Batches>,
+        verdicts: &mut Verdicts,
+    ) {
+        let Some(partition) = self.partitions.get_mut(&id) else {
+            return;
+        };
+        let may_lose = self.may_lose.get(partition.name.topic.as_str());
+        let may_lose = may_lose.copied().unwrap_or(self.others_may_lose);
+
+        // A leader that is behind may still wait for records, so only its answers are wrong.
+        let leads_with_less = view.is_leader && view.log_end < partition.end();
+        let has_foreign_records =
+            own.is_none() && view.high_watermark > view.log_start.max(partition.end());
+        if (leads_with_less && may_lose) || has_foreign_records {
+            return self.forget(id);
         }
 
-        let place = place_of(log, offset).filter(|place| content(&log[*place]) == content(&batch));
-        let place = place.ok_or(format!("the record at {offset} was never written there"))?;
-        let is_skipped =
-            batch.header.attributes.is_transactional() && skipped_producers.contains(&producer);
-        match (fate(log, place), is_skipped) {
-            _ if !reads_committed => {}
-            (Fate::Marker, _) | (Fate::Committed, false) | (Fate::Aborted, true) => {}
-            (fate, _) => {
-                let verb = if is_skipped { "skips" } else { "gets" };
-                return Err(format!(
-                    "read_committed {verb} the record at {offset}, which is {fate:?}"
-                ));
+        let own = own.unwrap_or_default();
+        let common = own.len().min(partition.batches.len());
+        if let Some(last) = common.checked_sub(1) {
+            let is_same = own[last].header == partition.batches[last].header;
+            verdicts.require(&REPEATABLE_READ, is_same || may_lose, || {
+                let offset = partition.batches[last].header.base_offset;
+                format!("another batch is committed at {}@{offset}", partition.name)
+            });
+            if !is_same {
+                return self.forget(id);
+            }
+        }
+
+        let known = partition.records.len();
+        own[common..].iter().for_each(|new| partition.commit(new));
+        for record in &partition.records[known..] {
+            if partition.name.topic.as_str() == GROUPS_TOPIC {
+                self.commits.extend(commit_in(record));
+            } else if let Some(letter) = letter_in(record) {
+                self.letters.insert(letter, record.value.clone());
             }
         }
     }
-    Ok(())
-}
 
-/// Checks that the cleaner may have removed all records in `gap`.
-fn check_missing(log: &Batches, compacted_to: Offset, gap: Range<Offset>) -> Result<(), String> {
-    for (place, batch) in log.iter().enumerate() {
-        let offset = batch.header.base_offset;
-        if !gap.contains(&offset) {
-            continue;
+    pub(super) fn follow_view(
+        &mut self,
+        machine: usize,
+        id: TopicIdPartition,
+        (time, view): (Duration, ReplicaView),
+        verdicts: &mut Verdicts,
+    ) -> Option<()> {
+        let partition = self.get_mut(id)?;
+        let last = partition.views.get(&machine).and_then(|all| all.last());
+        if let Some((_, before)) = last {
+            if *before == view {
+                return None;
+            }
+            deletion::check_start(partition, before, &view, verdicts);
+            searches::check_end(partition, before, &view, verdicts);
         }
 
-        let (key, _) = content(batch);
-        let replaces =
-            |later: usize| content(&log[later]).0 == key && fate(log, later) == Fate::Committed;
-        let is_needless = match fate(log, place) {
-            Fate::Aborted | Fate::Marker => true,
-            Fate::Committed => (place + 1..log.len()).any(replaces),
-            Fate::Open => false,
-        };
-        if !is_needless || offset >= compacted_to {
-            return Err(format!(
-                "the record at {offset} is missing, although the cleaner must keep it"
-            ));
+        if view.is_leader {
+            let committed = partition.committed_in.entry(view.leader_epoch).or_default();
+            *committed = view.high_watermark.max(*committed);
         }
-    }
-    Ok(())
-}
-
-fn place_of(log: &Batches, offset: Offset) -> Option<usize> {
-    log.binary_search_by_key(&offset, |batch| batch.header.base_offset)
-        .ok()
-}
-
-fn fate(log: &Batches, place: usize) -> Fate {
-    let header = &log[place].header;
-    if header.attributes.is_control() {
-        return Fate::Marker;
-    }
-    if !header.attributes.is_transactional() {
-        return Fate::Committed;
+        let views = partition.views.entry(machine).or_default();
+        views.push((time, view));
+        Some(())
     }
 
-    let later = log[place..].iter();
-    let mut of_producer = later.filter(|batch| batch.header.producer_id == header.producer_id);
-    match of_producer.find_map(|batch| marker_in(batch)) {
-        Some(marker) if marker.committed => Fate::Committed,
-        Some(_) => Fate::Aborted,
-        None => Fate::Open,
+    fn forget(&mut self, id: TopicIdPartition) {
+        let partition = self.partitions.remove(&id);
+        self.unknown.extend(partition.map(|known| (id, known.name)));
     }
 }
 
-/// The key and the value of the record in `batch`.
-fn content(batch: &Batch) -> (Option<Bytes>, Option<Bytes>) {
-    let record = records_in(batch).next();
-    record.map_or((None, None), |record| (record.key, record.value))
+fn commit_in(record: &Record) -> Option<(Str, i32, i64)> {
+    match GroupRecord::decode(record.key.as_ref()?, record.value.as_ref()).ok()? {
+        GroupRecord::OffsetCommit(key, value) => Some((key.group, key.partition, value?.offset)),
+        _ => None,
+    }
+}
+
+/// The record that `letter` stands for, if it is a dead letter (KIP-1191).
+fn letter_in(letter: &Record) -> Option<GroupOffset> {
+    let header = |name: &str| {
+        let mut headers = letter.headers.iter();
+        let header = headers
+            .find(|header| header.key.strip_prefix(b"__dlq.errors.") == Some(name.as_bytes()))?;
+        str::from_utf8(header.value.as_deref()?).ok()
+    };
+
+    let group = header("group")?.to_owned();
+    let partition = format!("{}-{}", header("topic")?, header("partition")?);
+    Some((group, partition, Offset(header("offset")?.parse().ok()?)))
 }
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
-    use milena_batch::{BatchBuilder, Compression};
-    use milena_types::{ProducerEpoch, Sequence, Timestamp};
-    use milena_wire::Records;
-
-    use super::*;
-
-    fn record(offset: i64, key: &[u8], is_transactional: bool) -> Bytes {
-        let mut builder = BatchBuilder::new(Compression::None)
-            .producer(ProducerId(offset), ProducerEpoch(0), Sequence(0))
-            .transactional(is_transactional);
-        builder.append(Timestamp(0), Some(key), Some(b"value"), &[]);
-        builder.build(Offset(offset))
-    }
+    use crate::oracle::model::story::{Log, plain};
 
     #[test]
-    fn a_read_may_lack_only_replaced_records_and_has_no_open_ones() {
-        let written = [
-            record(0, b"a", false),
-            record(1, b"b", false),
-            record(2, b"a", false),
-            record(3, b"b", true),
-        ];
-        let log = Vec::from_iter(batches_in(&written).map(Arc::new));
-        let read = |batches: &[Bytes]| {
-            let answer = PartitionData {
-                records: Some(Records::from(Bytes::from(batches.concat()))),
-                ..Default::default()
-            };
-            check_batches(&log, Offset(3), Offset::ZERO, true, &answer)
-        };
-
-        assert_eq!(read(&written[1..3]), Ok(()));
-        assert!(
-            read(&written[2..3])
-                .unwrap_err()
-                .contains("at 1 is missing")
-        );
-        assert!(read(&written[1..]).unwrap_err().contains("which is Open"));
-        assert!(
-            read(&[record(0, b"c", false)])
-                .unwrap_err()
-                .contains("never written")
-        );
+    fn a_committed_batch_is_never_replaced() {
+        let mut log = Log::of([plain("a")]);
+        assert!(log.replace(Log::of([plain("a"), plain("b")])).is_empty());
+        assert_eq!(log.replace(Log::of([plain("c")])), ["repeatable-read"]);
     }
 }

@@ -17,9 +17,11 @@ use milena_group::{GroupView, Groups, MemberView, Protocol, Stage};
 use milena_types::{ErrorCode, Instant};
 use milena_wire::Str;
 
+use super::coordinators::{GroupDecision, Model, surroundings_of};
 use super::member_answers::{against_refusal, against_success};
-use super::member_requests::{AWAY, Asked, Step, error_in, granted};
-use super::{GroupDecision, Model, surroundings_of};
+use super::member_requests::{AWAY, Asked, Step, error_in, granted, without_user};
+use super::member_timers::{Duty, Timers, Window};
+use super::owners;
 use crate::oracle::state::written::Batches;
 
 /// A coordinator checks the deadlines of one group at most every 10 ms.
@@ -27,13 +29,15 @@ const CHECK_DELAY: Duration = Duration::from_millis(20);
 /// A member whose request waits needs no heartbeats. Kafka ends a first join after this time.
 const WAITING_MAX: Duration = Duration::from_secs(300);
 
-/// The two ways in which a coordinator can be wrong about a member.
+/// The ways in which a coordinator can be wrong about a member.
 #[derive(PartialEq, Eq, Debug)]
 pub(super) enum Problem {
     /// It refuses or removes one that must stay.
     Innocent(String),
     /// It accepts or keeps one that must go.
     Zombie(String),
+    /// It gives a partition to one that must not have it.
+    Owner(String),
 }
 
 /// The groups of one coordinator that have members.
@@ -48,26 +52,6 @@ struct Group {
     waiting: BTreeMap<u64, Str>,
     /// When the last phase of a classic rebalance may have ended.
     phase_ends: Instant,
-}
-
-struct Timers {
-    session: Window,
-    duty: Option<(Duty, Window)>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Duty {
-    Join,
-    Sync,
-    Revoke,
-}
-
-/// When a timeout ends. Kafka starts some of them again at steps where the model leaves that open.
-#[derive(Clone, Copy)]
-struct Window {
-    earliest: Instant,
-    /// `None` if the timeout need not run at all.
-    latest: Option<Instant>,
 }
 
 /// One decision, as it concerns one group.
@@ -135,7 +119,8 @@ impl Members {
         let verdict = group
             .check_answer(&change)
             .and(group.check_replies(&change))
-            .and(group.check_members(&change));
+            .and(group.check_members(&change))
+            .and(group.check_owners(&change));
         group.advance(change);
 
         // An empty group of another type than the classic one refuses other requests.
@@ -171,7 +156,8 @@ impl Group {
     fn check_replies(&self, change: &Change) -> Result<(), Problem> {
         use ErrorCode::{FencedInstanceId, IllegalGeneration, UnknownMemberId};
 
-        let (before, after) = (&self.view, &change.after);
+        let before = &self.view;
+        let after = &change.after;
         for (token, reply) in &change.decision.outcome.replies {
             if let Some(id) = self.waiting.get(token)
                 && after.members.contains_key(id)
@@ -239,6 +225,16 @@ impl Group {
             }
         }
         Ok(())
+    }
+
+    fn check_owners(&self, change: &Change) -> Result<(), Problem> {
+        let request = match &change.decision.occasion {
+            Occasion::Request(_, request) => Some(without_user(request)),
+            _ => None,
+        };
+        let reply = change.decision.outcome.replies.last();
+        let reply = reply.map(|(_, reply)| reply);
+        owners::check(&self.view, &change.after, request, reply).map_err(Problem::Owner)
     }
 
     /// Whether `change` has a cause to remove the member `id`.
@@ -388,94 +384,6 @@ impl Group {
             latest: (!may_stay).then_some(now.after(longest)),
         };
         (duty, window)
-    }
-}
-
-impl Timers {
-    /// `own` is the member's request, if it has sent one. A session that begins now lasts until `end`.
-    fn follow_session(
-        &mut self,
-        own: Option<(&Asked, Option<ErrorCode>)>,
-        is_heard: bool,
-        group: &GroupView,
-        end: Instant,
-    ) {
-        let accepted = own.filter(|(_, code)| {
-            matches!(
-                code,
-                None | Some(ErrorCode::None | ErrorCode::RebalanceInProgress)
-            )
-        });
-        let must_renew = accepted.is_some_and(|(asked, code)| match asked.step {
-            Step::Heartbeat(_) => asked.epoch >= 0,
-            Step::Commit => group.protocol == Protocol::Classic && code == Some(ErrorCode::None),
-            _ => false,
-        });
-
-        if is_heard || must_renew {
-            self.session = Window::at(end);
-        } else if accepted.is_some() {
-            self.session.earliest = self.session.earliest.min(end);
-            self.session.latest = self.session.latest.max(Some(end));
-        }
-    }
-
-    /// In a classic group, a join that waits and an accepted SyncGroup do their duty.
-    fn follow_duty_in_phase(&mut self, own: Option<(&Asked, Option<ErrorCode>)>) {
-        let done = match own.map(|(asked, code)| (&asked.step, code)) {
-            Some((Step::Join(..), None)) => Duty::Join,
-            Some((Step::Sync, None | Some(ErrorCode::None))) => Duty::Sync,
-            _ => return,
-        };
-        self.duty.take_if(|(duty, _)| *duty == done);
-    }
-
-    /// In other groups, each member has its own time for its next step.
-    fn follow_own_duty(
-        &mut self,
-        member: &MemberView,
-        own: Option<(&Asked, Option<ErrorCode>)>,
-        has_stepped: bool,
-        now: Instant,
-    ) {
-        let end = now.after(member.rebalance_timeout);
-        let running = self.duty.map(|(_, window)| window);
-        let earliest = running.map_or(end, |window| window.earliest.min(end));
-
-        // A classic member is told to join, and then to sync.
-        if member.protocol == Protocol::Classic {
-            let has_duty = match own.map(|(asked, code)| (&asked.step, code)) {
-                Some((Step::Join(..), Some(ErrorCode::None))) => true,
-                Some((_, Some(ErrorCode::RebalanceInProgress))) => true,
-                Some((Step::Sync, Some(ErrorCode::None))) => false,
-                _ => running.is_some(),
-            };
-            let latest = None;
-            self.duty = (has_duty || member.is_revoking)
-                .then_some((Duty::Join, Window { earliest, latest }));
-            return;
-        }
-
-        // Each step of the member gives it the whole timeout again. For one that has left meanwhile,
-        // the timeout runs only after a load.
-        let latest = match running.and_then(|window| window.latest) {
-            _ if member.epoch == AWAY => None,
-            Some(latest) if has_stepped => Some(latest.max(end)),
-            Some(latest) => Some(latest),
-            None => Some(end),
-        };
-        self.duty = member
-            .is_revoking
-            .then_some((Duty::Revoke, Window { earliest, latest }));
-    }
-}
-
-impl Window {
-    fn at(end: Instant) -> Window {
-        Window {
-            earliest: end,
-            latest: Some(end),
-        }
     }
 }
 

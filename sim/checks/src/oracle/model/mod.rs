@@ -1,92 +1,150 @@
-//! A small model of Kafka, which judges each answer where and when it is decided.
+//! A small model of Kafka, which judges each answer on the facts of the node that gives it.
 //!
-//! A coordinator shows every [`Decision`] with the request, the records, the replies and the time on
-//! its own clocks. So the model needs no excuses: a late request, a deposed leader or a clock that
-//! jumps changes which answer is right, and the model sees all three as the coordinator does. It
-//! reads nothing from the plan, and expects nothing of the clients.
+//! The [`ledger`] has the facts about logs: what is committed, what cleaners and retention have
+//! removed, and from which state each replica has answered. Coordinators and the leaders of queues
+//! show every decision with its request and the time on their own clocks. So the model needs no
+//! excuses: a late request, a deposed leader or a clock that jumps changes which answer is right, and
+//! the model sees all three as the node does. It expects nothing of the clients.
+//!
+//! | part | judges |
+//! | --- | --- |
+//! | `writes` | what a leader does with a batch, and what it acknowledges |
+//! | `fetches`, `searches` | what consumers get |
+//! | `cleaning`, `deletion` | what a log removes, and what it must remove |
+//! | `queues`, `deliveries` | the records of share groups |
+//! | `groups`, `offsets`, `transactions` | the decisions of coordinators |
 
-pub(super) mod innocents;
+pub(super) mod cleaning;
+mod coordinators;
+pub(super) mod deletion;
+pub(super) mod deliveries;
+pub(super) mod fetches;
+pub(super) mod groups;
 pub(super) mod ledger;
 mod member_answers;
 mod member_requests;
+mod member_timers;
 mod members;
 pub(super) mod offsets;
+pub(super) mod owners;
+mod partition;
+pub(super) mod queues;
+pub(super) mod searches;
 #[cfg(test)]
 mod story;
 mod transaction_answers;
 pub(super) mod transactions;
-pub(super) mod zombies;
+pub(super) mod writes;
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::time::Duration;
 
-use milena_broker::{CoordinatorStep, Decision, Leadership};
-use milena_group::{Cluster, GroupsOutcome};
-use milena_types::Offset;
+use milena_types::{Offset, TopicIdPartition};
 
-use super::Audit;
-use super::state::written::Batches;
+use super::{Audit, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::{Observation, OfQueue};
+use crate::plan::Plan;
 
-type GroupDecision = Decision<milena_group::Request, GroupsOutcome>;
-
-/// The model of one coordinator, from its load on.
-trait Model: Sized {
-    /// The state that the coordinator shows.
-    type Core: 'static;
-    /// Its kind of [`Decision`].
-    type Decision: 'static;
-    /// What a wrong decision is reported with.
-    type Problem;
-
-    /// The model after `log`, which has every batch that was ever written. `None` if the model needs
-    /// that log and it is not known, as in a cluster that was restored.
-    fn load(log: Option<&Batches>) -> Option<Self>;
-
-    /// Judges `decision`, after which the coordinator has the state `core`.
-    fn judge(&mut self, core: &Self::Core, decision: &Self::Decision) -> Result<(), Self::Problem>;
+/// The parts of the model that check several rules.
+pub(super) struct Kafka {
+    ledger: ledger::Ledger,
+    writes: writes::Writes,
+    cleanings: cleaning::Cleanings,
+    clocks: deletion::Clocks,
+    queues: queues::Queues,
+    groups: groups::Coordinators,
 }
 
-/// A model for each coordinator, by its machine. A deposed one keeps its own.
-struct Models<M>(BTreeMap<(usize, Leadership), M>);
+impl Kafka {
+    pub(super) fn new(plan: &Plan) -> Kafka {
+        Kafka {
+            ledger: ledger::Ledger::new(plan),
+            writes: Default::default(),
+            cleanings: Default::default(),
+            clocks: Default::default(),
+            queues: Default::default(),
+            groups: Default::default(),
+        }
+    }
 
-impl<M> Default for Models<M> {
-    fn default() -> Models<M> {
-        Models(BTreeMap::new())
+    /// From now on no partition is known, because the cluster may get copies from another one.
+    pub(super) fn ignore_logs(&mut self) {
+        self.ledger.ignores_logs = true;
+    }
+
+    /// Takes what a component shows at the virtual `time`.
+    pub(super) fn audit(&mut self, audit: &Audit, time: Duration, verdicts: &mut Verdicts) {
+        self.ledger.audit(audit, time, verdicts);
+        self.writes.audit(audit, verdicts);
+        self.cleanings.audit(&mut self.ledger, audit, verdicts);
+        self.clocks.audit(&mut self.ledger, audit, verdicts);
+        self.queues.audit(&self.ledger, audit, verdicts);
+        self.groups.audit(audit, verdicts);
+    }
+
+    /// Takes what was seen on the `machine` with this index. For a reply, that is its broker.
+    pub(super) fn observe(&mut self, machine: usize, seen: &Observation, verdicts: &mut Verdicts) {
+        let ledger = &self.ledger;
+        match seen {
+            Observation::Asked(call) => {
+                self.writes.asked(call);
+                self.groups.asked(call);
+            }
+            Observation::Answered(reply) => {
+                writes::check_reply(ledger, machine, reply, verdicts);
+                fetches::check_reply(ledger, machine, reply, verdicts);
+                searches::check_reply(ledger, machine, reply, verdicts);
+                deletion::check_reply(ledger, machine, reply, verdicts);
+                self.queues.check_reply(machine, reply, verdicts);
+                self.groups.check_reply(ledger, reply, verdicts);
+            }
+            Observation::Queue(OfQueue::Got(job, value)) => {
+                queues::check_job(ledger, *job, value, verdicts);
+            }
+            _ => {}
+        }
+    }
+
+    /// The end of what is committed in the partition `id`, as far as that is known.
+    pub(super) fn committed_end(&self, id: TopicIdPartition) -> Offset {
+        let partition = self.ledger.get(id);
+        partition.map_or(Offset::ZERO, |partition| partition.end())
     }
 }
 
-impl<M, Request, Outcome> Models<M>
-where
-    M: Model<Decision = Decision<Request, Outcome>>,
-    Decision<Request, Outcome>: 'static,
-{
-    /// Takes any audit. `None` unless a model has judged a decision.
-    fn follow(&mut self, audit: &Audit) -> Option<Result<(), M::Problem>> {
-        if let Some((core, decision)) = audit.of::<M::Core, M::Decision>() {
-            let key = (audit.node.index(), decision.leadership.clone());
-            return Some(self.0.get_mut(&key)?.judge(core, decision));
-        }
+/// The results of the checks of one step.
+#[derive(Default)]
+pub(super) struct Verdicts(pub(super) Vec<(&'static Rule, Result<(), String>)>);
 
-        let (_, (leadership, step)) = audit.of::<M::Core, (Leadership, CoordinatorStep)>()?;
-        if let CoordinatorStep::Loaded {
-            end, last_epoch, ..
-        } = *step
-        {
-            let log = match audit.written.named(&leadership.partition) {
-                _ if end == Offset::ZERO => Some(&[][..]),
-                history => history.and_then(|history| history.up_to(last_epoch, end)),
-            };
+impl Verdicts {
+    fn check(&mut self, rule: &'static Rule, result: Result<(), String>) {
+        self.0.push((rule, result));
+    }
 
-            let key = (audit.node.index(), leadership.clone());
-            self.0.remove(&key);
-            self.0.extend(M::load(log).map(|model| (key, model)));
-        }
-        None
+    /// `rule` is broken unless the condition `holds`.
+    fn require(&mut self, rule: &'static Rule, holds: bool, problem: impl FnOnce() -> String) {
+        self.check(rule, if holds { Ok(()) } else { Err(problem()) });
     }
 }
 
-/// The settings and the metadata with which a group coordinator has decided.
-fn surroundings_of(decision: &GroupDecision) -> &(milena_group::Settings, Arc<dyn Cluster>) {
-    let surroundings = decision.surroundings.downcast_ref();
-    surroundings.expect("group coordinators show these")
+/// A rule of [`Kafka`]. It has no oracle of its own, and so observes nothing.
+const fn rule(
+    id: &'static str,
+    guarantees: &'static [&'static str],
+    promise: &'static str,
+) -> Rule {
+    Rule {
+        id,
+        promise,
+        guarantees,
+        observes: &[],
+        holds: WITHIN_PROMISES,
+    }
+}
+
+/// What stands for such a rule in the list of oracles.
+pub(super) fn no_oracle(_: &Plan) -> Box<dyn Oracle> {
+    struct Modelled;
+    impl Oracle for Modelled {}
+
+    Box::new(Modelled)
 }

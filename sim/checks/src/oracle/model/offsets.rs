@@ -24,8 +24,8 @@ use milena_wire::messages::offset_commit_value::OffsetCommitValue;
 use milena_wire::messages::offset_fetch_response::OffsetFetchResponseGroup;
 use milena_wire::{Str, decode_prefix};
 
+use super::coordinators::{GroupDecision, Model, Models, surroundings_of};
 use super::member_requests::{error_in, without_user};
-use super::{GroupDecision, Model, Models, surroundings_of};
 use crate::oracle::state::replay::records_in;
 use crate::oracle::state::written::{Batches, marker_in};
 use crate::oracle::state::{AUDIT, Audit, Verdict};

@@ -1,19 +1,29 @@
-//! A real core beside its model, for tests. A test makes the core look wrong: it changes an outcome,
+//! Committed logs, and a real core beside its model, for tests. A test makes the core look wrong: it changes an outcome,
 //! or lets the core's clock run at another speed.
 
 use std::any::Any;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_broker::{CoordinatorStep, Decision, Leadership, Occasion};
+use bytes::Bytes;
+use milena_batch::{Batch, BatchBuilder, Compression, EndMarker};
+use milena_broker::{CoordinatorStep, Decision, Leadership, Occasion, ReplicaView};
 use milena_group::{Cluster, FixedCluster, Groups, Reply, Settings};
 use milena_machine::{Decide, Now};
-use milena_types::{Instant, LeaderEpoch, Offset, Timestamp};
+use milena_types::{Instant, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
+use super::Verdicts;
+use super::coordinators::{GroupDecision, Model};
+use super::groups::Coordinators;
+use super::ledger::Ledger;
 use super::members::Members;
-use super::{GroupDecision, Model};
-use crate::oracle::state::examples::{fires, on_a_node};
-use crate::oracle::state::written::Written;
+use super::partition::Partition;
+use crate::oracle::Audit;
+use crate::oracle::history::TP;
+use crate::oracle::state::examples::{PARTITION, on_a_node};
+use crate::oracle::state::written::{Written, batches_in};
+use crate::workload::transaction::named;
 
 pub(super) const SECOND: Duration = Duration::from_secs(1);
 
@@ -131,11 +141,20 @@ pub(super) fn assert_breaks(request: milena_group::Request, reply: Reply, rule: 
             outcome: milena_machine::Outcome::reply(0, reply),
         };
 
-        let shown: [(&dyn Any, &dyn Any); 2] = [
-            (&story.core, &(leadership, loaded)),
-            (&story.core, &decision),
-        ];
-        assert_eq!(fires(&node, &Written::default(), &shown), [rule]);
+        let steps: [&dyn Any; 2] = [&(leadership, loaded), &decision];
+        let mut model = Coordinators::default();
+        let fired = broken(|verdicts| {
+            for step in steps {
+                let audit = Audit {
+                    node: &node,
+                    state: &story.core,
+                    step,
+                    written: &Written::default(),
+                };
+                model.audit(&audit, verdicts);
+            }
+        });
+        assert_eq!(fired, [rule]);
     });
 }
 
@@ -146,9 +165,147 @@ fn leadership() -> Leadership {
     }
 }
 
-fn at(time: Duration) -> Now {
+pub(super) fn at(time: Duration) -> Now {
     Now {
         monotonic: Instant(0).after(time),
         wall: Timestamp(time.as_millis() as i64),
+    }
+}
+
+/// The rules that `check` finds broken, each once.
+pub(super) fn broken(check: impl FnOnce(&mut Verdicts)) -> Vec<&'static str> {
+    let mut verdicts = Verdicts::default();
+    check(&mut verdicts);
+
+    let broken = verdicts.0.iter().filter(|(_, result)| result.is_err());
+    Vec::from_iter(BTreeSet::from_iter(broken.map(|(rule, _)| rule.id)))
+}
+
+/// A batch with one record.
+#[derive(Default)]
+pub(super) struct Entry {
+    key: &'static str,
+    is_tombstone: bool,
+    time: i64,
+    transaction: Option<ProducerId>,
+    commits: Option<bool>,
+}
+
+impl Entry {
+    pub(super) fn at(self, time: i64) -> Entry {
+        Entry { time, ..self }
+    }
+
+    fn build(&self, offset: Offset) -> Bytes {
+        let time = Timestamp(self.time);
+        let mut builder = BatchBuilder::new(Compression::None);
+        if let Some(id) = self.transaction {
+            builder = builder.producer(id, ProducerEpoch(0), Sequence(0));
+            builder = builder.transactional(true);
+        }
+
+        if let Some(committed) = self.commits {
+            let marker = EndMarker {
+                committed,
+                coordinator_epoch: 0,
+            };
+            builder = builder.control(true);
+            builder.append_control(time, marker.kind(), &marker.value());
+        } else {
+            let value = (!self.is_tombstone).then_some(&b"value"[..]);
+            builder.append(time, Some(self.key.as_bytes()), value, &[]);
+        }
+        builder.build(offset)
+    }
+}
+
+pub(super) fn plain(key: &'static str) -> Entry {
+    Entry {
+        key,
+        ..Entry::default()
+    }
+}
+
+pub(super) fn tombstone(key: &'static str) -> Entry {
+    Entry {
+        is_tombstone: true,
+        ..plain(key)
+    }
+}
+
+pub(super) fn in_transaction(producer: i64, key: &'static str) -> Entry {
+    Entry {
+        transaction: Some(ProducerId(producer)),
+        ..plain(key)
+    }
+}
+
+pub(super) fn marker(producer: i64, commits: bool) -> Entry {
+    Entry {
+        commits: Some(commits),
+        ..in_transaction(producer, "")
+    }
+}
+
+/// A ledger with one partition, in which the leader of epoch 1 has committed some batches.
+pub(super) struct Log {
+    pub ledger: Ledger,
+    batches: Vec<Arc<Batch>>,
+}
+
+impl Log {
+    pub(super) fn of<const N: usize>(entries: [Entry; N]) -> Log {
+        let built = (0..)
+            .zip(&entries)
+            .map(|(at, entry)| entry.build(Offset(at)));
+        let batches = batches_in(&Vec::from_iter(built)).map(Arc::new).collect();
+        let plan = "milena-plan form=2\nworld seed=0\ntopic".parse().unwrap();
+        let mut log = Log {
+            ledger: Ledger::new(&plan),
+            batches,
+        };
+
+        let view = log.view();
+        let verdicts = &mut Verdicts::default();
+        let ledger = &mut log.ledger;
+        ledger.open(0, PARTITION, &named(TP), Duration::ZERO);
+        ledger.follow_commits(PARTITION, &view, Some(&log.batches), verdicts);
+        ledger.follow_view(0, PARTITION, (Duration::ZERO, view), verdicts);
+        log
+    }
+
+    /// The rules that break if a replica has committed the batches of `other`.
+    pub(super) fn replace(&mut self, other: Log) -> Vec<&'static str> {
+        let own = Some(&other.batches[..]);
+        broken(|all| {
+            self.ledger
+                .follow_commits(PARTITION, &other.view(), own, all)
+        })
+    }
+
+    pub(super) fn view(&self) -> ReplicaView {
+        let end = Offset(self.batches.len() as i64);
+        ReplicaView {
+            leader_epoch: LeaderEpoch(1),
+            is_leader: true,
+            log_start: Offset::ZERO,
+            high_watermark: end,
+            committed_epoch: None,
+            log_end: end,
+        }
+    }
+
+    pub(super) fn partition(&self) -> &Partition {
+        self.ledger.get(PARTITION).unwrap()
+    }
+
+    pub(super) fn partition_mut(&mut self) -> &mut Partition {
+        self.ledger.get_mut(PARTITION).unwrap()
+    }
+
+    /// The batches at `offsets`.
+    pub(super) fn bytes(&self, offsets: &[usize]) -> Bytes {
+        let batches = offsets.iter().map(|at| self.batches[*at].bytes.clone());
+        Vec::from_iter(batches).concat().into()
     }
 }

@@ -19,8 +19,8 @@ use milena_wire::Str;
 use milena_wire::messages::transaction_log_value::TransactionLogValue;
 use milena_wire::transaction_record::TransactionRecord;
 
+use super::coordinators::{Model, Models};
 use super::transaction_answers::*;
-use super::{Model, Models};
 use crate::observation::Observation;
 use crate::oracle::cause::refused_producer;
 use crate::oracle::state::replay::records_in;

@@ -1,8 +1,4 @@
-//! Oracles of what consumers get: records, offsets and searches.
+//! Oracles of the records that consumers hand to their applications.
 
-pub(super) mod above_high_watermark;
-pub(super) mod by_time;
 pub(super) mod invented;
-pub(super) mod latest_back;
 pub(super) mod offsets;
-pub(super) mod repeatable_read;

@@ -114,7 +114,7 @@ impl Partition {
                 replica.known_since = known_to_all.unwrap_or_default();
                 replica.inherited_to = replica.inherited_to.max(end);
             }
-            LogStep::Appends(_) | LogStep::Compacts(_) => {}
+            _ => {}
         }
         false
     }

@@ -186,12 +186,12 @@ pub(crate) fn marker_in(batch: &Batch) -> Option<EndMarker> {
 }
 
 /// The leader epoch that `log` knows for its last record, unless that is deleted.
-pub(super) fn last_epoch(log: &Log) -> Option<LeaderEpoch> {
+pub(crate) fn last_epoch(log: &Log) -> Option<LeaderEpoch> {
     let last = log.log_end_offset().offset().plus(-1);
     log.epochs().epoch_at(last)
 }
 
-pub(super) fn partition_of(log: &Log) -> TopicIdPartition {
+pub(crate) fn partition_of(log: &Log) -> TopicIdPartition {
     let name = match log.dir().rsplit_once('.') {
         Some((name, _)) if is_future_dir(log.dir()) => name,
         _ => log.dir(),

@@ -1,6 +1,6 @@
 //! Retention by size counts each record once, wherever its copies are. A broker deletes too much if
 //! it counts a segment as both local and remote (KAFKA-20732), or counts failed uploads
-//! (KAFKA-17062). The oracle `retained` checks retention by time.
+//! (KAFKA-17062). The rule `retained` checks retention by time.
 
 use crate::observation::Observation;
 use crate::oracle::trimmed::Trimmed;

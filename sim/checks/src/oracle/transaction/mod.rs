@@ -5,4 +5,3 @@ pub(super) mod all_or_nothing;
 pub(super) mod exactly_once;
 #[cfg(test)]
 mod history;
-pub(super) mod stable_offset;

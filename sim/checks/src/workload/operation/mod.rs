@@ -23,9 +23,9 @@ pub(crate) mod transaction;
 use milena_runtime::{BoxFuture, Runtime};
 use milena_world::Stream;
 
-pub(crate) use group::commit_offsets::{Register, register_groups};
 pub(crate) use omitted::add_omitted_numbers;
 pub(crate) use queue::worker::start_last_worker;
+pub(crate) use steps::stories::groups_without_members;
 pub(crate) use tier::restore::read_restored;
 pub(crate) use topic::admin_requests::AdminConnection;
 pub(crate) use topic::alter_configs::show_configs;
@@ -102,8 +102,8 @@ static TABLE: &[&Operation] = &[
     &group::alter_groups::OPERATION,
     &tier::archive::OPERATION,
     &block_threads::OPERATION,
-    &group::classic_member::OPERATION,
-    &group::commit_offsets::OPERATION,
+    &steps::stories::CLASSIC_MEMBER,
+    &steps::stories::COMMIT_OFFSETS,
     &topic::compact::OPERATION,
     &group::compact_groups::OPERATION,
     #[cfg(feature = "connect")]
@@ -116,7 +116,7 @@ static TABLE: &[&Operation] = &[
     &connection::drip::OPERATION,
     &expect_no_loss::OPERATION,
     &group::group_member::OPERATION,
-    &group::heartbeats::OPERATION,
+    &steps::stories::HEARTBEATS,
     &transaction::late_requests::OPERATION,
     &connection::malformed::OPERATION,
     &connection::monitor::OPERATION,

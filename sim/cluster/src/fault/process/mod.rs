@@ -12,5 +12,6 @@ pub mod quorum_timing;
 pub mod sickness;
 pub(super) mod stop;
 pub(super) mod stop_power;
+pub(super) mod strike;
 pub(super) mod successive_failures;
 pub(super) mod unregister;

@@ -136,6 +136,11 @@ pub(crate) async fn until_step(cluster: &Cluster, mark: &'static str, delay: Dur
 
 /// Cuts off the node that comes `later` places after the fault's own.
 pub(crate) async fn cut_off(cluster: &Cluster, later: usize, span: Duration) {
+    cut_off_until(cluster, later, cluster.world.sleep(span)).await;
+}
+
+/// As [`cut_off`], until `end` is ready.
+pub(crate) async fn cut_off_until(cluster: &Cluster, later: usize, end: impl Future<Output = ()>) {
     let mut nodes: Vec<Node> = cluster.nodes().map(|member| member.node).collect();
     let own = nodes
         .iter()
@@ -143,6 +148,6 @@ pub(crate) async fn cut_off(cluster: &Cluster, later: usize, span: Duration) {
         .expect("only nodes take steps of the quorum");
     let victim = [nodes.remove((own + later) % nodes.len())];
     cluster.world.partition(&victim, &nodes);
-    cluster.world.sleep(span).await;
+    end.await;
     cluster.world.heal(&victim, &nodes);
 }

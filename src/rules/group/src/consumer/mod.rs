@@ -163,7 +163,16 @@ impl Membership for Consumer {
         let mut views = BTreeMap::new();
         for (id, member) in &self.hard.members {
             let classic = member.metadata.classic_member_metadata.as_ref();
+            let owned = member
+                .current
+                .revoking
+                .iter()
+                .chain(&member.current.assigned);
             let view = MemberView {
+                partitions: owned
+                    .map(|(partition, since)| (*partition, *since))
+                    .collect(),
+                target: member.target.clone(),
                 epoch: member.current.epoch,
                 previous_epoch: member.current.previous_epoch,
                 protocol: classic.map_or(Protocol::Consumer, |_| Protocol::Classic),

@@ -12,7 +12,7 @@ use milena_config::{CleanerConfig, TopicConfig};
 use milena_log::clean::{
     CleanError, CleanRules, Cleaning, DirtySection, KeyMemory, KeySecret, TaskContext, Throttle,
 };
-use milena_probe::{always, sometimes};
+use milena_probe::{always, audit, sometimes};
 use milena_runtime::sync::Notify;
 use milena_runtime::{Lane, Runtime, Shared, select};
 use milena_types::{DirectoryId, Offset, Timestamp};
@@ -425,6 +425,7 @@ impl Partition {
 
         let mut now = self.runtime.clock.wall();
         let mut rules = candidate.rules;
+        audit!(log, (rules, candidate.dirt, now));
         if !is_in_sync {
             // The cleaning runs as if it were time 0, when no delete horizon has passed. The
             // retention grows by as much, so that new horizons are the same as with the real time.

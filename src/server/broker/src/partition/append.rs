@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use milena_batch::Batch;
 use milena_log::{AppendError, Log};
-use milena_probe::{always, buggify, sometimes};
+use milena_probe::{always, audit, buggify, sometimes};
 use milena_replica::{AckWait, Acknowledgement, Acks, Event};
 use milena_rpc::Request;
 use milena_runtime::Lane;
@@ -19,6 +19,7 @@ use milena_types::{
 };
 
 use crate::fetch::purgatory::Expired;
+use crate::partition::audit::PartitionStep;
 use crate::partition::copying::check_duplicate;
 use crate::partition::refused::Refused;
 use crate::partition::traffic::Count;
@@ -125,9 +126,27 @@ impl Partition {
         let partition = self.clone();
         let append = Box::pin(async move {
             let log = writer.as_mut().ok_or(ErrorCode::NotLeaderOrFollower)?;
-            partition
+            if let (Origin::Client { .. }, [batch]) = (&origin, &batches[..]) {
+                audit!(
+                    &partition.id,
+                    PartitionStep::Produces {
+                        header: batch.header,
+                        known: log.producers().get(batch.header.producer_id).cloned(),
+                    }
+                );
+            }
+
+            let appended = partition
                 .append_to(log, batches, acks, origin, expected)
-                .await
+                .await;
+            audit!(
+                &partition.id,
+                PartitionStep::Answers(match &appended {
+                    Ok(appended) => Ok(appended.base_offset),
+                    Err(refused) => Err(refused.code),
+                })
+            );
+            appended
         });
         self.unless_deposed(append).await
     }

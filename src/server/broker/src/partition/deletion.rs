@@ -5,9 +5,10 @@
 use std::sync::Arc;
 
 use milena_log::{Log, LogError};
-use milena_probe::{always, sometimes};
+use milena_probe::{always, audit, sometimes};
 use milena_types::{ErrorCode, LeaderEpoch, LogStartOffset, Offset};
 
+use super::audit::PartitionStep;
 use crate::partition::Partition;
 
 /// DeleteRecords: the offset that stands for the high watermark.
@@ -50,6 +51,7 @@ impl Partition {
             .with(|state| state.has_nothing_to_restore = !state.awaits_restore())
             .await;
 
+        audit!(&self.id, PartitionStep::Deletes(to.min(high_watermark)));
         let raised = log.raise_start(to, high_watermark).await;
         let start = raised.map_err(|error| self.deletion_failed(&error))?;
         always!(

@@ -16,7 +16,7 @@ pub(crate) type FetcherChanges = Arc<Changes<TopicIdPartition>>;
 
 /// The fetcher of one partition.
 pub(crate) struct FetcherLink {
-    partition: TopicIdPartition,
+    pub(super) partition: TopicIdPartition,
     assigned: Option<FetcherChanges>,
     active: Option<FetcherChanges>,
 }

@@ -2,6 +2,7 @@
 //! its decisions.
 
 pub(crate) mod append;
+pub(crate) mod audit;
 mod awaited_markers;
 pub(crate) mod batch_chunks;
 mod closing;
@@ -33,7 +34,7 @@ use std::sync::Arc;
 use milena_log::producers::Producers;
 use milena_log::{Log, LogView};
 use milena_machine::React;
-use milena_probe::always;
+use milena_probe::{always, audit};
 use milena_replica::{Action, ActiveBrokers, Alteration, Event, OpenedLog, Replica};
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Runtime, Shared, Signal};
@@ -42,6 +43,7 @@ use milena_types::{
     PartitionEpoch, TopicIdPartition, TopicPartition,
 };
 
+use self::audit::PartitionStep;
 use crate::fetch::purgatory::Purgatory;
 use crate::fetch::waiters::{Kind, Waiters};
 use crate::log_directories::log_directory::LogDirectory;
@@ -209,6 +211,7 @@ impl State {
         self.held_producers.set(self.view.producers.count);
         // A follower sends its log start and its last epoch to the leader.
         self.fetcher.notify();
+        self.show_view();
     }
 
     /// The view that readers see.
@@ -294,6 +297,9 @@ impl Partition {
             stored_lone_epoch: None,
             elr: Vec::new(),
         };
+
+        audit!(&id, PartitionStep::Opens(name.clone()));
+        state.show_view();
 
         let topics = &services.counters.traffic;
         let traffic = topics.with_now(|topics| topics.of(id.topic_id));
@@ -441,6 +447,7 @@ impl Partition {
         state
             .replica
             .on_event(event, self.runtime.now(), &mut state.actions);
+        state.show_view();
 
         let counters = &self.services.counters;
         counters.isr_resized(isr_before, state.isr_size());

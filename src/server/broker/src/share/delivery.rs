@@ -17,6 +17,7 @@ use milena_types::{ErrorCode, Instant, LeaderEpoch};
 use milena_wire::Str;
 
 use super::Shares;
+use super::audit::ShareStep;
 use crate::fetch::waiters::Kind;
 use crate::partition::Partition;
 
@@ -105,10 +106,14 @@ impl Delivery {
         self.check_leader().await?;
 
         let acknowledged = self.with_active(|active, now, actions| {
-            let write = active
-                .core
-                .acknowledge(member_id, acknowledgements, now, actions)
-                .map_err(|refusal| ShareError::because(refusal.code, refusal.message))?;
+            let core = &mut active.core;
+            let decided = core.acknowledge(member_id, acknowledgements, now, actions);
+            self.show(active, now, || {
+                ShareStep::acknowledged(member_id, acknowledgements, decided.is_ok())
+            });
+
+            let write =
+                decided.map_err(|refusal| ShareError::because(refusal.code, refusal.message))?;
 
             Ok(PendingWrite(write.map(|id| {
                 always!(
@@ -129,6 +134,7 @@ impl Delivery {
     pub(super) fn release_member(self: &Arc<Self>, member_id: &str) {
         self.tell(|active, now, actions| {
             active.core.release_member(member_id, now, actions);
+            self.show(active, now, || ShareStep::Left(member_id.to_owned()));
         });
     }
 
@@ -137,9 +143,12 @@ impl Delivery {
         self.tell(|active, _, _| active.is_stale = true);
     }
 
-    /// Passes `event` to the core.
-    pub(super) fn on_event(self: &Arc<Self>, event: Event) {
-        self.tell(|active, now, actions| active.core.on_event(event, now, actions));
+    /// Tells the core that its next deadline has come.
+    pub(super) fn on_timer(self: &Arc<Self>) {
+        self.tell(|active, now, actions| {
+            active.core.on_event(Event::Timer, now, actions);
+            self.show(active, now, || ShareStep::Timer);
+        });
     }
 
     /// Fails unless this broker still leads in the epoch of the delivery.
@@ -170,6 +179,7 @@ impl Delivery {
                 !matches!(phase, Phase::Active(_)),
                 "only the task of a delivery loads it, after it has dropped the last core"
             );
+            self.show(&active, self.shares.runtime.now(), || ShareStep::Loaded);
             *phase = Phase::Active(Box::new(active));
         });
 
@@ -252,7 +262,7 @@ impl Delivery {
         });
     }
 
-    fn epochs(&self, active: &Active) -> DeliveryEpochs {
+    pub(super) fn epochs(&self, active: &Active) -> DeliveryEpochs {
         DeliveryEpochs {
             key: self.key(),
             leader_epoch: self.leader_epoch,

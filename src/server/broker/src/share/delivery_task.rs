@@ -14,6 +14,7 @@ use milena_share::partition::{Event, Settings, SharePartition, has_unwritten_let
 use milena_share::state::StoredState;
 use milena_types::{ErrorCode, Instant, Offset, Timestamp};
 
+use super::audit::ShareStep;
 use super::delivery::{Delivery, Phase, ShareError, as_leader_error, is_final};
 use crate::snapshot::Snapshot;
 use crate::tier::reads::has_remote_part;
@@ -176,7 +177,7 @@ async fn serve(delivery: &Arc<Delivery>) -> Result<(), ShareError> {
             () = shares.metadata.until_for(delivery.partition.id, is_newer) => {
                 followed = follow_metadata(delivery).await?;
             }
-            () = timer => delivery.on_event(Event::Timer),
+            () = timer => delivery.on_timer(),
             () = delivery.changed.notified() => {}
         }
     }
@@ -205,6 +206,7 @@ async fn follow_metadata(delivery: &Arc<Delivery>) -> Result<Weak<Snapshot>, Sha
         if *active.core.settings() != settings {
             let event = Event::SettingsChanged(settings);
             active.core.on_event(event, now, actions);
+            delivery.show(active, now, || ShareStep::Configured);
         }
     })?;
     Ok(Arc::downgrade(snapshot))

@@ -2,6 +2,7 @@
 //! the share sessions of the broker, and a [`Delivery`] for each group and partition that their
 //! members fetch.
 
+pub(crate) mod audit;
 mod dead_letters;
 pub(crate) mod delivery;
 mod delivery_task;

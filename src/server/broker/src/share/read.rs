@@ -14,6 +14,7 @@ use milena_share::partition::{
 use milena_types::{ErrorCode, Isolation, Offset};
 
 use super::Session;
+use super::audit::ShareStep;
 use super::delivery::{Delivery, ShareError, as_leader_error};
 use super::log_batches::{self, BatchPlace, ReadBatch, Wanted};
 use crate::partition::read::Readable;
@@ -199,7 +200,12 @@ impl Delivery {
                 keys.by_batch.clear();
             }
             let keys_of = |index| keys.by_batch.remove(&index).ok_or(KEYS_NOT_READ);
-            active.core.acquire(&fetch, &offsets, keys_of, now, actions)
+            let acquired = active.core.acquire(&fetch, &offsets, keys_of, now, actions);
+            self.show(active, now, || {
+                let records = acquired.clone().unwrap_or_default();
+                ShareStep::Acquired(fetch.member.to_string(), demand.isolation, records)
+            });
+            acquired
         })?;
 
         match acquired.unwrap_or(Ok(Vec::new())) {

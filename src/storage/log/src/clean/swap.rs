@@ -62,6 +62,15 @@ impl NewSegment {
         )
     }
 
+    fn as_step(&self) -> LogStep {
+        let has_index = self.segment.aborted.is_some();
+        LogStep::Swaps {
+            offsets: self.segment.base..self.segment.end,
+            batches: self.path(SegmentFile::Log, CLEANED),
+            aborted: has_index.then(|| self.path(SegmentFile::TxnIndex, CLEANED)),
+        }
+    }
+
     /// Writes the index files and the transaction index with `aborted`, and syncs everything.
     pub(super) async fn seal(&mut self, aborted: &[AbortedTxn]) -> io::Result<()> {
         self.segment.save_age().await;
@@ -138,6 +147,8 @@ impl Log {
             return Err(CleanError::Stopped("the log has changed in the meantime"));
         }
 
+        audit!(self, new.as_step());
+
         if let Err(error) = self.expect_holes().await {
             new.discard().await;
             return Err(CleanError::of_write(error));
@@ -190,6 +201,7 @@ impl Log {
             return false;
         }
 
+        audit!(self, LogStep::Cleaned(to));
         self.writer.points().cleaned().set(&self.dir, to);
         true
     }

@@ -58,6 +58,7 @@ impl Log {
             return Ok(self.log_start_offset());
         }
 
+        audit!(self, LogStep::Starts(to));
         let confirmed = self.confirm_start(to).await;
         confirmed.map_err(failed(&self.dir, "marking its start failed"))?;
 

@@ -12,7 +12,7 @@
 
 use std::sync::Arc;
 
-use milena_probe::{always, reachable};
+use milena_probe::{always, audit, reachable};
 use milena_runtime::{EntryKind, io};
 use milena_types::{LogStartOffset, Offset, Timestamp};
 
@@ -20,7 +20,7 @@ use crate::directory::deletion_queue::Deletion;
 use crate::names::{DELETED_SUFFIX, SegmentFile, base_of, is_aside, join, segment_of};
 use crate::retention::{Plan, SegmentAge, plan};
 use crate::segment::Segment;
-use crate::{Log, LogError};
+use crate::{Log, LogError, LogStep};
 
 /// The result of a retention run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -50,6 +50,7 @@ impl Log {
             });
         }
 
+        audit!(self, LogStep::Retains(now));
         let draft = self.plan_retention(bound, now);
         let bases = self.segment_bases();
         for base in &bases[draft.delete - draft.by_time..draft.delete] {
@@ -90,6 +91,7 @@ impl Log {
             self.queue_deletions().await;
         }
 
+        audit!(self, LogStep::Retained(bound));
         self.warn_if_held_by_untimed_segment(now);
         Ok(Retained {
             plan,

@@ -6,9 +6,9 @@ use milena_client::{Client, ConfigChange};
 use milena_runtime::Runtime;
 use milena_world::{Salt, Stream};
 
-use super::heartbeats;
 use crate::plan::typed::arguments;
 use crate::settings::{Row, table};
+use crate::workload::operation::steps::stories::HEARTBEATS_GROUP;
 use crate::workload::operation::{Operation, performed_by};
 use crate::workload::{RunContext, client};
 
@@ -34,7 +34,7 @@ arguments! {
 async fn run(context: RunContext, runtime: Runtime, args: AlterGroupsArgs) {
     let plan = context.cluster.plan();
     let random = &mut Stream::new(args.salt, Salt::Config, NAME);
-    let mut groups = vec![(heartbeats::GROUP.to_owned(), table::CONSUMER_GROUP)];
+    let mut groups = vec![(HEARTBEATS_GROUP.to_owned(), table::CONSUMER_GROUP)];
     groups.extend(
         plan.queues()
             .iter()

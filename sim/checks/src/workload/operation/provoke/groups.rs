@@ -26,7 +26,7 @@ use super::Provoker;
 use crate::plan::Plan;
 use crate::settings::table::STREAMS_GROUP;
 use crate::workload::operation::group::alter_groups::alter_group;
-use crate::workload::operation::group::commit_offsets::coordinator;
+use crate::workload::{GROUP_KEY, find_coordinator};
 
 /// No session ends within this time, even by a fast clock. Later answers are not judged.
 const SESSION_MIN: Duration = Duration::from_millis(350);
@@ -191,7 +191,7 @@ impl Group<'_> {
     async fn new(provoker: &Provoker) -> Option<Group<'_>> {
         let world = &provoker.context.cluster.world;
         let id = format!("provoked{}", world.serial());
-        let (_, connection) = coordinator(&provoker.client, &id).await?;
+        let (_, connection) = find_coordinator(&provoker.client, GROUP_KEY, &id).await?;
         Some(Group {
             provoker,
             id: id.into(),

@@ -119,7 +119,7 @@ impl Source {
         }
     }
 
-    /// The checks read the log to learn which jobs there are, so a write may fail.
+    /// The model knows which jobs the log has, so a write may fail.
     async fn write_jobs(&self) {
         let actor = &self.actor;
         let config = config(&format!("jobs{}", self.queue.number), TRANSACTION_TIMEOUT);

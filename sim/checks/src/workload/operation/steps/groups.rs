@@ -1,8 +1,8 @@
 //! The steps of a member of a classic, consumer or share group, and those about offsets. A member
 //! changes its protocol now and then, so groups are converted in both directions.
 
+use bytes::Bytes;
 use milena_types::ErrorCode;
-use milena_wire::Str;
 use milena_wire::messages::consumer_group_heartbeat_request::{
     ConsumerGroupHeartbeatRequest, TopicPartitions,
 };
@@ -26,9 +26,9 @@ use milena_wire::messages::share_fetch_request::{
 };
 use milena_wire::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest;
 use milena_wire::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
+use milena_wire::{Message, Str, encode};
 
-use super::{Actor, IDS, Partition, TOPICS, Target};
-use crate::workload::operation::group::classic_member::embedded;
+use super::{Actor, IDS, Partition, Target};
 
 /// The share group. It keeps its id until it is deleted, so workers seldom take one of [`IDS`].
 const QUEUE: &str = "steps-queue";
@@ -39,6 +39,8 @@ pub(super) struct Member {
     /// Empty until its first step.
     group: Str,
     is_classic: bool,
+    /// Whether it is classic in all its lives, or in none.
+    keeps_protocol: Option<bool>,
     id: Str,
     instance: Option<Str>,
     topics: Vec<Str>,
@@ -74,10 +76,12 @@ impl Actor {
     }
 
     fn restart_member(&mut self) {
-        let is_classic = self.one_in(2);
+        let is_classic = self.member.keeps_protocol.unwrap_or_else(|| self.one_in(2));
+        let place = self.pick(&[0, 0, 1]) % self.group_ids.len();
         let serial = self.context.cluster.world.serial();
         self.member = Member {
-            group: self.pick(&[IDS[0], IDS[0], IDS[1]]).into(),
+            group: self.group_ids[place].clone(),
+            keeps_protocol: self.member.keeps_protocol,
             is_classic,
             id: if is_classic {
                 Str::new()
@@ -94,10 +98,17 @@ impl Actor {
         };
     }
 
+    /// From now on it is a member of the group `id` alone, with one protocol.
+    pub(super) fn stay_in(&mut self, id: String, is_classic: bool) {
+        self.group_ids = vec![id.into()];
+        self.member.keeps_protocol = Some(is_classic);
+        self.restart_member();
+    }
+
     /// The group of this member, or another one.
     pub(super) fn group_id(&mut self) -> Str {
         if self.member.group.is_empty() || self.one_in(6) {
-            return self.pick(&IDS).into();
+            return self.pick(&self.group_ids.clone());
         }
         self.member.group.clone()
     }
@@ -117,7 +128,8 @@ impl Actor {
     }
 
     fn some_topics(&mut self) -> Vec<Str> {
-        let topics = self.pick(&[&TOPICS[..], &TOPICS[..1], &TOPICS[1..]]);
+        let all = self.topic_names;
+        let topics = self.pick(&[all, &all[..1], &all[all.len() - 1..]]);
         topics.iter().map(|name| Str::from(*name)).collect()
     }
 
@@ -144,7 +156,7 @@ impl Actor {
         }
     }
 
-    async fn join(&mut self) -> Option<()> {
+    pub(super) async fn join(&mut self) -> Option<()> {
         if self.one_in(8) {
             self.member.topics = self.some_topics();
         }
@@ -187,7 +199,7 @@ impl Actor {
         Some(())
     }
 
-    async fn sync(&mut self) -> Option<()> {
+    pub(super) async fn sync(&mut self) -> Option<()> {
         let part = |member_id| SyncGroupRequestAssignment {
             member_id,
             assignment: embedded(&ConsumerProtocolAssignment::default()),
@@ -207,7 +219,7 @@ impl Actor {
         Some(())
     }
 
-    async fn classic_heartbeat(&mut self) -> Option<()> {
+    pub(super) async fn classic_heartbeat(&mut self) -> Option<()> {
         let request = HeartbeatRequest {
             group_id: self.member.group.clone(),
             generation_id: self.some_member_epoch(),
@@ -221,7 +233,7 @@ impl Actor {
     }
 
     /// Joins or stays, unless it has an `epoch` with which to leave.
-    async fn consumer_heartbeat(&mut self, epoch: Option<i32>) -> Option<()> {
+    pub(super) async fn consumer_heartbeat(&mut self, epoch: Option<i32>) -> Option<()> {
         let member_epoch = epoch.unwrap_or_else(|| self.some_member_epoch().max(0));
         if member_epoch == 0 {
             self.member.owned.clear();
@@ -261,7 +273,7 @@ impl Actor {
     }
 
     /// Leaves, or removes a static member as an administrator does.
-    async fn leave(&mut self) -> Option<()> {
+    pub(super) async fn leave(&mut self) -> Option<()> {
         let is_administrator = self.one_in(3);
         if !self.member.is_classic && !is_administrator {
             let may_come_back = self.member.instance.is_some() && self.one_in(2);
@@ -289,13 +301,14 @@ impl Actor {
             .map(drop)
     }
 
-    async fn commit(&mut self) -> Option<()> {
+    pub(super) async fn commit(&mut self) -> Option<()> {
         let partition = self.partition().await?;
         let group_id = self.group_id();
         let (member_id, group_instance_id, generation_id_or_member_epoch) = self.committer();
         let offset = OffsetCommitRequestPartition {
             partition_index: partition.index,
             committed_offset: self.new_offset(),
+            committed_metadata: Some(self.pick(&["", "text"]).into()),
             ..Default::default()
         };
         let request = OffsetCommitRequest {
@@ -315,7 +328,7 @@ impl Actor {
             .map(drop)
     }
 
-    async fn fetch_offset(&mut self) -> Option<()> {
+    pub(super) async fn fetch_offset(&mut self) -> Option<()> {
         let Partition { topic, index, .. } = self.partition().await?;
         let group_id = self.group_id();
         let wanted = OffsetFetchRequestTopics {
@@ -429,4 +442,10 @@ impl Actor {
             .await
             .map(drop)
     }
+}
+
+/// `message` as consumers embed it in their requests, in version 0.
+fn embedded(message: &impl Message) -> Bytes {
+    let encoded = encode(message, 0).expect("topic names are short");
+    Bytes::from([&0i16.to_be_bytes()[..], &encoded].concat())
 }

@@ -1,14 +1,17 @@
-//! The steps that write, read and cut a log. The check `ledger` judges their answers.
+//! The steps that write, read and cut a log.
 
-use milena_batch::{Batch, BatchBuilder, Compression};
+use milena_batch::{BatchBuilder, Compression};
 use milena_client::{Isolation, OffsetSpec};
 use milena_runtime::Runtime;
-use milena_types::{Offset, PartitionIndex, TopicIdPartition, TopicName};
+use milena_types::{Offset, PartitionIndex, Timestamp, TopicIdPartition, TopicName};
 use milena_wire::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
 };
 use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use milena_wire::messages::fetch_response::PartitionData;
+use milena_wire::messages::list_offsets_request::{
+    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
+};
 use milena_wire::messages::produce_request::{
     PartitionProduceData, ProduceRequest, TopicProduceData,
 };
@@ -31,8 +34,12 @@ impl Actor {
             0 => self.delete_records(&partition, somewhere).await,
             1..8 => {
                 let builder = BatchBuilder::new(Compression::None);
-                self.write(&partition, 11, None, builder).await.map(drop)
+                let records = self.pick(&[1, 1, 3]);
+                self.write(&partition, 11, None, builder, records)
+                    .await
+                    .map(drop)
             }
+            8 | 9 => self.search(&partition).await,
             _ => {
                 let from = self.pick(&[start, somewhere]);
                 let reads_committed = !self.one_in(4);
@@ -43,22 +50,23 @@ impl Actor {
         }
     }
 
-    /// Sends a batch with one new record. Returns the error code.
+    /// Sends a batch with so many new `records`. Returns the error code.
     pub(super) async fn write(
         &mut self,
         partition: &Partition,
         version: i16,
         transactional_id: Option<Str>,
         mut builder: BatchBuilder,
+        records: i32,
     ) -> Option<i16> {
-        let key = self.pick(&KEYS).as_bytes();
-        let value = self.new_offset().to_string();
-        builder.append(
-            self.runtime.clock.wall(),
-            Some(key),
-            Some(value.as_bytes()),
-            &[],
-        );
+        // Timestamps go back and forth within a batch, and one value in eight is a tombstone.
+        for _ in 0..records {
+            let key = self.pick(&KEYS).as_bytes();
+            let value = Some(self.new_offset().to_string()).filter(|_| !self.one_in(8));
+            let age_ms = self.random.below(self.scale_ms as u64) as i64;
+            let time = Timestamp(self.runtime.clock.wall().get() - age_ms);
+            builder.append(time, Some(key), value.as_deref().map(str::as_bytes), &[]);
+        }
         let bytes = builder.build(Offset::ZERO);
 
         let request = ProduceRequest {
@@ -69,7 +77,7 @@ impl Actor {
                 name: partition.topic.clone(),
                 partition_data: vec![PartitionProduceData {
                     index: partition.index,
-                    records: Some(Records::from(bytes.clone())),
+                    records: Some(Records::from(bytes)),
                     ..Default::default()
                 }],
                 ..Default::default()
@@ -82,11 +90,6 @@ impl Actor {
 
         let answer = response.responses.first()?.partition_responses.first()?;
         if answer.error_code == 0 {
-            let name = format!("{}-{}", partition.topic, partition.index);
-            let sent = Batch::parse(bytes).expect("it was just built");
-            let offset = Offset(answer.base_offset);
-            let judge = &self.context.judge;
-            judge.check_ledger(|ledger| ledger.acknowledge(&name, offset, sent));
             self.ends.insert(
                 partition.clone(),
                 (answer.log_start_offset, answer.base_offset),
@@ -126,15 +129,35 @@ impl Actor {
             return None;
         }
 
-        let judge = &self.context.judge;
-        judge.check_ledger(|ledger| {
-            ledger.check_fetch(id_of(partition), Offset(from), reads_committed, &answer)
-        });
         self.ends.insert(
             partition.clone(),
             (answer.log_start_offset, answer.high_watermark),
         );
         Some(answer)
+    }
+
+    /// Asks for an end of the log, or searches it by time.
+    async fn search(&mut self, partition: &Partition) -> Option<()> {
+        let age_ms = self.random.below(4 * self.scale_ms as u64) as i64;
+        let recent = self.runtime.clock.wall().get() - age_ms;
+        let request = ListOffsetsRequest {
+            replica_id: -1,
+            isolation_level: self.pick(&[0, 1]),
+            topics: vec![ListOffsetsTopic {
+                name: partition.topic.clone(),
+                partitions: vec![ListOffsetsPartition {
+                    partition_index: partition.index,
+                    // Kafka's numbers of the latest, the earliest and the newest record.
+                    timestamp: self.pick(&[-1, -2, -3, recent, recent]),
+                    ..Default::default()
+                }],
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        self.send(Target::Leader(partition.clone()), 7, request)
+            .await
+            .map(drop)
     }
 
     async fn delete_records(&mut self, partition: &Partition, offset: i64) -> Option<()> {
@@ -157,7 +180,7 @@ impl Actor {
     }
 
     /// Reads `partition` to its end. `None` unless all its transactions have ended, and it has come
-    /// as far as the last acknowledged record.
+    /// as far as the last committed record.
     async fn read_to_end(&mut self, partition: &Partition) -> Option<()> {
         let topic = TopicName::new(&partition.topic).ok()?;
         let earliest = OffsetSpec::Earliest;
@@ -175,7 +198,7 @@ impl Actor {
                 .unwrap_or_default();
             let Some(last) = batches_in(&[bytes]).last() else {
                 let is_at_end = position.get() == answer.high_watermark;
-                let has_all = position >= self.context.judge.acknowledged_end(id_of(partition));
+                let has_all = position >= self.context.judge.committed_end(id_of(partition));
                 return (is_at_end && has_all).then_some(());
             };
             position = last.header.next_offset();

@@ -8,6 +8,7 @@
 mod groups;
 mod logs;
 mod producers;
+pub(crate) mod stories;
 mod topics;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -64,7 +65,6 @@ words! {
 
 async fn run(context: RunContext, runtime: Runtime, args: StepsArgs) {
     let mut actor = Actor::new(&context, &runtime, args.salt, args.scale_ms);
-    let pause_us = actor.scale_ms as u64 * 100;
 
     for _ in 0..args.count {
         if context.progress.is_over() {
@@ -89,14 +89,7 @@ async fn run(context: RunContext, runtime: Runtime, args: StepsArgs) {
             context.cluster.did(STEPS);
         }
 
-        // Now and then a client is silent for about as long as its timeouts.
-        let longest_us = if actor.one_in(30) {
-            pause_us * 20
-        } else {
-            pause_us
-        };
-        let pause = Duration::from_micros(actor.random.below(longest_us));
-        runtime.sleep(pause).await;
+        actor.pause().await;
     }
 }
 
@@ -127,6 +120,9 @@ struct Actor {
     random: Stream,
     /// All timeouts are about this long.
     scale_ms: i32,
+    /// The topics that it uses, and the groups.
+    topic_names: &'static [&'static str],
+    group_ids: Vec<Str>,
     /// What it has last heard about the topics, and where it has found each target.
     topics: BTreeMap<Str, TopicInfo>,
     brokers: BTreeMap<Target, NodeId>,
@@ -147,6 +143,8 @@ impl Actor {
             client: client(context, runtime, STEPS, timeout),
             random: Stream::new(salt, Salt::Workload, STEPS),
             scale_ms,
+            topic_names: &TOPICS,
+            group_ids: IDS.map(Str::from).into(),
             topics: BTreeMap::new(),
             brokers: BTreeMap::new(),
             sent: VecDeque::new(),
@@ -173,19 +171,33 @@ impl Actor {
         }
     }
 
+    /// Waits before the next step. Now and then a client is silent for about as long as its timeouts.
+    async fn pause(&mut self) {
+        let usual_us = self.scale_ms as u64 * 100;
+        let longest_us = if self.one_in(30) {
+            usual_us * 20
+        } else {
+            usual_us
+        };
+        let pause = Duration::from_micros(self.random.below(longest_us));
+        self.runtime.sleep(pause).await;
+    }
+
     fn timeout_ms(&mut self) -> i32 {
         self.scale_ms * self.pick(&[1, 2, 2, 4]) / 2
     }
 
-    /// One partition of the shared topics. If the client misses a topic, it creates it instead.
+    /// One partition of its topics. If the client misses a shared topic, it creates it instead.
     async fn partition(&mut self) -> Option<Partition> {
-        let topic = Str::from(self.pick(&TOPICS));
+        let topic = Str::from(self.pick(self.topic_names));
         if !self.topics.contains_key(&topic) || self.one_in(10) {
             self.list_topics().await?;
         }
 
         let Some(known) = self.topics.get(&topic) else {
-            self.create_topic(topic).await;
+            if TOPICS.contains(&topic.as_str()) {
+                self.create_topic(topic).await;
+            }
             return None;
         };
         let index = self.random.below(known.partitions.len().max(1) as u64);
@@ -198,7 +210,7 @@ impl Actor {
 
     async fn list_topics(&mut self) -> Option<()> {
         let listed = self.client.list_topics().await.ok()?.topics.into_iter();
-        let shared = listed.filter(|(name, _)| TOPICS.contains(&name.as_str()));
+        let shared = listed.filter(|(name, _)| self.topic_names.contains(&name.as_str()));
         self.topics = shared
             .map(|(name, info)| (Str::from(&name), info))
             .collect();

@@ -121,12 +121,15 @@ impl Actor {
             .transactional(id.is_some());
 
         let version = if self.producer.raises_epoch { 12 } else { 11 };
-        let code = self.write(&partition, version, id, builder).await?;
+        let records = self.pick(&[1, 1, 2]);
+        let code = self
+            .write(&partition, version, id, builder, records)
+            .await?;
         self.producer.take_error(code);
         if code == 0 {
             self.producer
                 .sequences
-                .insert(partition, next.max(sequence + 1));
+                .insert(partition, next.max(sequence + records));
         }
         Some(())
     }

@@ -61,7 +61,7 @@ impl Actor {
                 },
             ),
             ("internal.segment.bytes", self.pick(&["300", "1000"])),
-            ("delete.retention.ms", self.pick(&["0", "86400000"])),
+            ("delete.retention.ms", self.pick(&["0", "1000", "86400000"])),
             ("min.cleanable.dirty.ratio", "0"),
             ("retention.ms", "-1"),
         ];

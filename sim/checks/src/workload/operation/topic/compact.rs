@@ -1,20 +1,16 @@
-//! A topic of keyed records that is compacted while it is written, followed and read completely:
-//! few keys, small segments, tombstones. It is a separate topic, so that oracles for topics without
-//! compaction do not see it. Oracles decide which value of a key is the newest.
+//! A topic of keyed records that is compacted while it is written and read: few keys, small segments,
+//! tombstones. The model judges each cleaning and each read.
 
 use std::time::Duration;
 
-use bytes::Bytes;
-use milena_batch::Header;
 use milena_client::{
-    Acks, Client, ClientError, FetchOptions, Isolation, NewTopic, OffsetSpec, Producer,
-    ProducerConfig, ProducerRecord, Record,
+    Acks, Client, ClientError, FetchOptions, NewTopic, Producer, ProducerConfig, ProducerRecord,
 };
 use milena_runtime::{Lane, Runtime};
 use milena_types::{ErrorCode, Offset};
 use milena_world::{Salt, Stream};
 
-use crate::observation::{KeyedRecord, Observation, Payload, RecordId};
+use crate::observation::Observation;
 use crate::plan::Plan;
 use crate::plan::act::COMPACT;
 use crate::plan::topics::COMPACTED;
@@ -76,8 +72,6 @@ arguments! {
 async fn run(context: RunContext, runtime: Runtime, args: CompactArgs) {
     create_topic(&context, &runtime, args).await;
 
-    let following = follow(context.clone(), runtime.clone(), args);
-    drop(runtime.spawn(Lane::Data, "follow", following));
     let rereading = reread(context.clone(), runtime.clone());
     drop(runtime.spawn(Lane::Data, "reread", rereading));
 
@@ -141,25 +135,21 @@ async fn write(context: &RunContext, runtime: &Runtime, args: CompactArgs) {
     };
     let producer = Producer::new(&client(context, runtime, "keyed", REQUEST), config);
 
-    for record in 0..args.records {
+    for number in 0..args.records {
         if context.progress.is_over() {
             break;
         }
 
-        let key = random.below(args.keys.max(1)) as u16;
-        let is_tombstone = random.below(100) < args.tombstones;
-        let filler = random.below(FILLER) as usize;
-        send(
-            context,
-            runtime,
-            &producer,
-            record,
-            key,
-            is_tombstone,
-            filler,
-        )
-        .await;
+        let key = random.below(args.keys.max(1)).to_string();
+        let width = random.below(FILLER) as usize;
+        let mut record = ProducerRecord::new(COMPACTED.topic(), format!("{number:width$}"))
+            .partition(COMPACTED.index())
+            .key(key);
+        if random.below(100) < args.tombstones {
+            record.value = None;
+        }
 
+        send(context, runtime, &producer, record).await;
         runtime
             .sleep(Duration::from_micros(random.between(0, args.pause_us)))
             .await;
@@ -173,39 +163,9 @@ async fn send(
     context: &RunContext,
     runtime: &Runtime,
     producer: &Producer,
-    number: u64,
-    key: u16,
-    is_tombstone: bool,
-    filler: usize,
+    record: ProducerRecord,
 ) {
-    let payload = Payload {
-        record: RecordId {
-            producer: SENDER,
-            number,
-        },
-        tp: COMPACTED,
-    };
-    let mut record =
-        ProducerRecord::new(COMPACTED.topic(), payload.encode(filler)).partition(COMPACTED.index());
-    record.key = Some(Bytes::copy_from_slice(&key.to_be_bytes()));
-
-    if is_tombstone {
-        // a tombstone has its number in a header
-        let value = record.value.take();
-        record.headers.push(Header {
-            key: Bytes::from_static(b"id"),
-            value,
-        });
-    }
-
     let at = context.cluster.world.now();
-    context.observe(&Observation::KeyedSent {
-        number,
-        key,
-        is_tombstone,
-        at,
-    });
-
     let Ok(delivery) = producer.send(record).await else {
         return;
     };
@@ -214,116 +174,35 @@ async fn send(
     drop(runtime.spawn(Lane::Data, "keyed-delivery", async move {
         let result = delivery.await;
         context.record_waited((SENDER, COMPACTED), at, result.is_ok(), REQUEST);
-        if let Ok(delivered) = result
-            && let Some(offset) = delivered.offset
-        {
-            context.observe(&Observation::KeyedAcked { number, offset });
-        }
     }));
-}
-
-/// Reads after the producer until consumers end.
-async fn follow(context: RunContext, runtime: Runtime, args: CompactArgs) {
-    let client = client(&context, &runtime, "keyed-tail", REQUEST);
-    let options = FetchOptions {
-        max_bytes: 1_000,
-        ..FetchOptions::default()
-    };
-    let pause = Duration::from_micros(args.pause_us).max(Duration::from_millis(2));
-
-    let mut position = Offset::ZERO;
-    while !context.progress.readers_end() {
-        let fetched = client
-            .fetch(&COMPACTED.topic(), COMPACTED.index(), position, &options)
-            .await;
-        if let Ok(fetched) = fetched {
-            let records: Vec<KeyedRecord> = fetched.records.iter().map(keyed).collect();
-            let from = position;
-            let to = fetched.next_offset;
-            context.observe(&Observation::KeyedFollowed { from, to, records });
-            position = to;
-        }
-
-        runtime.sleep(pause).await;
-    }
 }
 
 /// Reads everything repeatedly until consumers end.
 async fn reread(context: RunContext, runtime: Runtime) {
     let client = client(&context, &runtime, "keyed-reader", REQUEST);
     while !context.progress.readers_end() {
-        drop(read_back(&context, &client).await);
+        drop(read_back(&client).await);
         runtime.sleep(REREAD).await;
     }
 }
 
-/// Reads everything up to the end of the log at the time of the last fetch, so that the read
-/// includes every record that replaced a removed one.
-pub(crate) async fn read_back(context: &RunContext, client: &Client) -> Result<(), ClientError> {
-    let asked = context.judge.tick();
+/// Reads the topic from its start to its high watermark.
+pub(crate) async fn read_back(client: &Client) -> Result<(), ClientError> {
     let options = FetchOptions {
         max_bytes: 10_000,
         max_wait: Duration::ZERO,
         ..FetchOptions::default()
     };
     let topic = COMPACTED.topic();
-    let partition = COMPACTED.index();
 
     let mut position = Offset::ZERO;
-    let mut records = Vec::new();
     loop {
-        let fetched = client.fetch(&topic, partition, position, &options).await?;
-        records.extend(fetched.records.iter().map(keyed));
-        position = fetched.next_offset.max(position);
-
-        let mut end = fetched.high_watermark.offset();
-        if position >= end && context.cluster.plan().nodes > 1 {
-            // a new leader may not know its predecessor's high watermark yet; ListOffsets waits for
-            // it (KIP-207)
-            let latest = OffsetSpec::Latest;
-            end = client
-                .list_offsets(&topic, partition, latest, Isolation::ReadUncommitted)
-                .await?
-                .offset;
-        }
-
-        if position >= end {
-            let at = context.cluster.world.now();
-            context.observe(&Observation::KeyedRead {
-                asked,
-                at,
-                end: position,
-                records,
-            });
+        let fetched = client
+            .fetch(&topic, COMPACTED.index(), position, &options)
+            .await?;
+        position = fetched.next_offset;
+        if position >= fetched.high_watermark.offset() {
             return Ok(());
         }
-    }
-}
-
-/// What oracles get of a record.
-fn keyed(record: &Record) -> KeyedRecord {
-    KeyedRecord {
-        offset: record.offset,
-        reported: decode(record),
-    }
-}
-
-/// The number and the key of a record, and whether it is a tombstone.
-fn decode(record: &Record) -> Result<(u64, u16, bool), String> {
-    // A tombstone has its number in a header.
-    let header = record
-        .headers
-        .first()
-        .and_then(|header| header.value.as_deref());
-    let bytes = record.value.as_deref().or(header);
-    let payload = Payload::decode(bytes.unwrap_or_default())?;
-
-    let is_ours = payload.tp == COMPACTED && payload.record.producer == SENDER;
-    match record.key.as_deref() {
-        Some(&[high, low]) if is_ours => {
-            let key = u16::from_be_bytes([high, low]);
-            Ok((payload.record.number, key, record.value.is_none()))
-        }
-        _ => Err("a record of another producer".to_owned()),
     }
 }

@@ -63,27 +63,20 @@ async fn run(context: RunContext, runtime: Runtime, args: DeleteRecordsArgs) {
     let to = first.plus(end.since(first).saturating_mul(args.percent) / ALL);
     context.observe(&Observation::DeleteAsked { tp, to });
     context.progress.delete(tp, to);
-
-    if let Some((asked, offset)) = delete(&context, &client, tp, to).await {
-        context.observe(&Observation::LogStart {
-            tp,
-            asked,
-            offset,
-            at: context.cluster.world.now(),
-        });
+    if delete(&context, &client, tp, to).await.is_some() {
         context.observe(&Observation::Did {
             what: "delete-records",
         });
     }
 }
 
-/// Sends the request once. Returns when it was sent, and the log start in the reply.
+/// Sends the request once. `None` unless it succeeds.
 async fn delete(
     context: &RunContext,
     client: &milena_client::Client,
     tp: PlanPartition,
     to: Offset,
-) -> Option<(u64, Offset)> {
+) -> Option<()> {
     let partition = DeleteRecordsPartition {
         partition_index: tp.index().get(),
         offset: to.get(),
@@ -100,31 +93,11 @@ async fn delete(
         ..Default::default()
     };
 
-    let asked = context.judge.tick();
     let reply = leader(context, client, tp)
         .await?
         .call(&request)
         .await
         .ok()?;
     let found = reply.topics.first()?.partitions.first()?;
-    if found.error_code != ErrorCode::None.code() {
-        return None;
-    }
-
-    // the log start is at least this offset now, and may have been higher before the request
-    context.observe(&Observation::LogStart {
-        tp,
-        asked: 0,
-        offset: to,
-        at: context.cluster.world.now(),
-    });
-    let low = Offset(found.low_watermark);
-
-    // the reply must not be lower than that, even if the log start was raised since
-    let asked = if low < to {
-        context.judge.tick()
-    } else {
-        asked
-    };
-    Some((asked, low))
+    (found.error_code == ErrorCode::None.code()).then_some(())
 }

@@ -1,0 +1,181 @@
+//! The facts about one partition: its committed records, which of them may be gone, and the states
+//! that its replicas have had.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_batch::{Batch, BatchHeader, Record};
+use milena_broker::ReplicaView;
+use milena_types::{LeaderEpoch, Offset, ProducerId, TopicPartition};
+
+use crate::oracle::state::replay::records_in;
+use crate::oracle::state::written::marker_in;
+
+pub(super) struct Partition {
+    pub name: TopicPartition,
+    /// All that was ever committed.
+    pub batches: Vec<Arc<Batch>>,
+    pub records: Vec<Record>,
+    pub transactions: Vec<Transaction>,
+    /// The offsets of the records that a cleaner has removed from any replica.
+    pub compacted: BTreeSet<Offset>,
+    /// A request or retention has allowed to delete the records below this offset.
+    pub deleted_below: Offset,
+    /// The highest high watermark of the leader of each epoch.
+    pub committed_in: BTreeMap<LeaderEpoch, Offset>,
+    /// The states of the replica on each machine, each with the virtual time from which it held.
+    pub views: BTreeMap<usize, Vec<(Duration, ReplicaView)>>,
+}
+
+/// The part of a transaction in one partition.
+pub(super) struct Transaction {
+    pub producer: ProducerId,
+    /// The offsets of its batches.
+    pub batches: Vec<Range<Offset>>,
+    /// The offset of its marker, and whether that commits it.
+    pub marker: Option<(Offset, bool)>,
+}
+
+/// What has become of a record.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Fate {
+    Committed,
+    Aborted,
+    Open,
+    Marker,
+}
+
+impl Partition {
+    pub(super) fn new(name: TopicPartition) -> Partition {
+        Partition {
+            name,
+            batches: Vec::new(),
+            records: Vec::new(),
+            transactions: Vec::new(),
+            compacted: BTreeSet::new(),
+            deleted_below: Offset::ZERO,
+            committed_in: BTreeMap::new(),
+            views: BTreeMap::new(),
+        }
+    }
+
+    /// Adds the next committed batch.
+    pub(super) fn commit(&mut self, batch: &Arc<Batch>) {
+        self.batches.push(batch.clone());
+        self.records.extend(records_in(batch));
+
+        let header = &batch.header;
+        let producer = header.producer_id;
+        if !header.attributes.is_transactional() {
+            return;
+        }
+
+        let offsets = header.base_offset..header.next_offset();
+        let mut transactions = self.transactions.iter_mut();
+        let last = transactions.rfind(|one| one.producer == producer);
+        match (last.filter(|last| last.marker.is_none()), marker_in(batch)) {
+            (Some(open), Some(marker)) => open.marker = Some((offsets.start, marker.committed)),
+            (Some(open), None) => open.batches.push(offsets),
+            (None, Some(_)) => {}
+            (None, None) => self.transactions.push(Transaction {
+                producer,
+                batches: vec![offsets],
+                marker: None,
+            }),
+        }
+    }
+
+    /// The offset after the last committed record.
+    pub(super) fn end(&self) -> Offset {
+        let last = self.batches.last();
+        last.map_or(Offset::ZERO, |last| last.header.next_offset())
+    }
+
+    pub(super) fn record(&self, offset: Offset) -> Option<&Record> {
+        self.records_within(offset..offset.next()).first()
+    }
+
+    pub(super) fn records_within(&self, offsets: Range<Offset>) -> &[Record] {
+        let place = |end| self.records.partition_point(|record| record.offset < end);
+        &self.records[place(offsets.start)..place(offsets.end.max(offsets.start))]
+    }
+
+    /// The records within `offsets` that every replica still has.
+    pub(super) fn kept_within(&self, offsets: Range<Offset>) -> impl Iterator<Item = &Record> {
+        let records = self.records_within(offsets).iter();
+        records.filter(|record| !self.may_be_gone(record.offset))
+    }
+
+    /// Whether any replica has removed the record at `offset`.
+    pub(super) fn may_be_gone(&self, offset: Offset) -> bool {
+        offset < self.deleted_below || self.compacted.contains(&offset)
+    }
+
+    /// The header of the batch with the record at `offset`.
+    pub(super) fn header(&self, offset: Offset) -> Option<&BatchHeader> {
+        let is_before = |batch: &Arc<Batch>| batch.header.next_offset() <= offset;
+        let batch = self.batches.get(self.batches.partition_point(is_before))?;
+        (batch.header.base_offset <= offset).then_some(&batch.header)
+    }
+
+    /// `None` if no committed record has this offset.
+    pub(super) fn fate(&self, offset: Offset) -> Option<Fate> {
+        let header = self.header(offset)?;
+        if header.attributes.is_control() {
+            return Some(Fate::Marker);
+        }
+        if !header.attributes.is_transactional() {
+            return Some(Fate::Committed);
+        }
+
+        let has_begun =
+            |one: &&Transaction| one.producer == header.producer_id && one.first() <= offset;
+        Some(match self.transactions.iter().rfind(has_begun)?.marker {
+            Some((_, true)) => Fate::Committed,
+            Some((_, false)) => Fate::Aborted,
+            None => Fate::Open,
+        })
+    }
+
+    /// The lowest and the highest last stable offset that a replica may have at `high_watermark`. It
+    /// need not know of a transaction whose first record is gone.
+    pub(super) fn stable_offsets(&self, high_watermark: Offset) -> (Offset, Offset) {
+        let mut lowest = high_watermark;
+        let mut highest = high_watermark;
+        for transaction in &self.transactions {
+            let marker = transaction.marker;
+            if marker.is_none_or(|(offset, _)| offset >= high_watermark) {
+                lowest = lowest.min(transaction.first());
+                if !self.may_be_gone(transaction.first()) {
+                    highest = highest.min(transaction.first());
+                }
+            }
+        }
+        (lowest, highest)
+    }
+
+    /// The states that the replica on `machine` has had from the virtual `time` on.
+    pub(super) fn views_since(&self, machine: usize, time: Duration) -> Vec<ReplicaView> {
+        let views = self.views.get(&machine).map_or(&[][..], Vec::as_slice);
+        let earlier = views.partition_point(|(since, _)| *since < time);
+        let current = &views[earlier.saturating_sub(1)..];
+        current.iter().map(|(_, view)| *view).collect()
+    }
+}
+
+impl Transaction {
+    pub(super) fn first(&self) -> Offset {
+        self.batches[0].start
+    }
+}
+
+/// Whether both are one record. A cleaner or a broker may have packed it into another batch.
+pub(super) fn is_same_record(one: &Record, other: &Record) -> bool {
+    one.offset == other.offset
+        && one.timestamp == other.timestamp
+        && one.key == other.key
+        && one.value == other.value
+        && one.headers == other.headers
+}

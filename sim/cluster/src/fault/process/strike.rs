@@ -1,0 +1,196 @@
+//! A fault that aims. It waits for a step of the cluster, strikes the node that has a role at that
+//! moment, and ends just before or just after the others react. Each node has the same fault in the
+//! plan, and only the one with the role is struck. So replay and shrinking need nothing else.
+
+use std::time::Duration;
+
+use milena_runtime::select;
+
+use super::quorum_timing::cut_off_until;
+use crate::cluster::Cluster;
+use crate::fault::impact::{Impact, RETRANSMISSION};
+use crate::fault::{Chance, Family, FaultSchedule, Kind, kind};
+use crate::plan::typed::{arguments, words};
+use crate::plan::{Args, DataLoss, Plan};
+
+/// The kind.
+const NAME: &str = "strike";
+
+/// How many strikes a run has. The first election has the time of two more.
+const STRIKES: u64 = 10;
+
+/// How often it looks whether the others have reacted.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// The family.
+pub(crate) const FAMILY: Family = Family {
+    name: NAME,
+    what: "a leader, a follower or the active controller fails at a step of the cluster, until just \
+           before or after the others react",
+    counter: "did: strike",
+    chance: Chance::Aimed,
+    draw,
+    kinds: &[Kind {
+        data_loss: DataLoss::Unsynced,
+        target: crate::fault::Target::PartOfPlan,
+        impact: |_| Impact::Brief(RETRANSMISSION),
+        ..kind!(NAME, Strike, strike)
+    }],
+};
+
+arguments! {
+    struct Strike {
+        /// How long it lasts at most, in percent of a broker's session. It ends `delay_us` after the
+        /// others have taken the role from the node.
+        percent: u32,
+        delay_us: Duration,
+        role: Role,
+        after: After,
+        how: How,
+    }
+}
+
+words! {
+    /// Who is struck. Replicas are those of the first partition of the first topic.
+    Role {
+        Leader = "leader",
+        /// The first one that is in sync.
+        Follower = "follower",
+        Controller = "controller",
+    }
+}
+
+words! {
+    /// The step that it waits for, for one session at most.
+    After {
+        Roll = "roll",
+        Truncation = "truncation",
+        Handover = "handover",
+        Shrink = "shrink",
+        Proposal = "proposal",
+        Growth = "growth",
+        Activation = "activation",
+    }
+}
+
+words! {
+    /// What happens to the node.
+    How {
+        Kill = "kill",
+        Power = "power",
+        Cut = "cut",
+        Pause = "pause",
+    }
+}
+
+/// One strike follows the other, so that each meets the recovery from the one before.
+fn draw(schedule: &mut FaultSchedule<'_>) {
+    let gap_us = schedule.duration_us / (STRIKES + 2);
+
+    for number in 2..STRIKES + 2 {
+        let is_noticed = schedule.random.below(3) > 0;
+        let strike = Strike {
+            percent: if is_noticed {
+                400
+            } else {
+                schedule.random.between(50, 100) as u32
+            },
+            delay_us: Duration::from_micros(schedule.span(100, 100_000)),
+            role: schedule.pick(&[Role::Leader, Role::Leader, Role::Follower, Role::Controller]),
+            after: schedule.pick(After::ALL),
+            how: schedule.pick(How::ALL),
+        };
+
+        let at_us = number * gap_us - schedule.random.below(gap_us);
+        for node in 0..schedule.nodes {
+            schedule.add(at_us, NAME, Args::from(strike).with("node", node));
+        }
+    }
+}
+
+async fn strike(cluster: Cluster, args: Strike) {
+    let world = &cluster.world;
+    let session = cluster.plan().session();
+    let mark = match args.after {
+        After::Roll => "log: a segment was rolled",
+        After::Truncation => "a follower cut its log",
+        After::Handover => "a leader became a follower",
+        After::Shrink => "an ISR shrank",
+        After::Proposal => "a leader proposed to add a follower to the ISR",
+        After::Growth => "an ISR grew",
+        After::Activation => "a controller became active",
+    };
+    select! {
+        _ = world.next_mark(mark) => {}
+        () = world.sleep(session) => {}
+    }
+    if cluster.is_healed() || !cluster.is_up() || !has_role(&cluster, args.role) {
+        return;
+    }
+
+    let name = cluster.node.name();
+    world.note(
+        "fault",
+        format_args!("{NAME} hits {name}, the {}", args.role),
+    );
+    cluster.did(NAME);
+
+    let longest = session * args.percent / 100;
+    let reaction = async {
+        while !has_lost_role(&cluster, args.role) {
+            world.sleep(POLL_INTERVAL).await;
+        }
+        world.sleep(args.delay_us).await;
+        cluster.did("strike: the others reacted");
+    };
+    let end = async {
+        select! {
+            () = reaction => {}
+            () = world.sleep(longest) => {}
+        }
+    };
+
+    match args.how {
+        How::Kill => cluster.kill(longest),
+        How::Power => cluster.power_loss(longest),
+        How::Pause => cluster.node.pause(),
+        How::Cut => return cut_off_until(&cluster, 0, end).await,
+    }
+    end.await;
+    match args.how {
+        How::Pause => cluster.node.resume(),
+        _ => cluster.end_downtime(),
+    }
+}
+
+fn has_role(cluster: &Cluster, role: Role) -> bool {
+    let own = Some(cluster.node_id());
+    let partition = cluster
+        .metadata()
+        .partition(&Plan::topic_name(0), Default::default());
+
+    match (role, partition) {
+        (Role::Controller, _) => leads_quorum(cluster),
+        (Role::Leader, Some(partition)) => partition.leader == own,
+        (Role::Follower, Some(partition)) => {
+            let mut in_sync = partition.isr.iter().copied();
+            in_sync.find(|id| Some(*id) != partition.leader) == own
+        }
+        (_, None) => false,
+    }
+}
+
+/// A controller that is cut off believes for a while that it leads, so the others are asked.
+fn has_lost_role(cluster: &Cluster, role: Role) -> bool {
+    if role != Role::Controller {
+        return !has_role(cluster, role);
+    }
+    let mut others = cluster
+        .nodes()
+        .filter(|one| one.node_id() != cluster.node_id());
+    others.any(|other| leads_quorum(&other))
+}
+
+fn leads_quorum(node: &Cluster) -> bool {
+    node.voters().is_some_and(|(_, leads)| leads)
+}

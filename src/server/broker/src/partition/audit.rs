@@ -1,0 +1,67 @@
+//! What a partition shows the simulator with `audit!`, beside its id. None of this runs in production.
+
+use milena_batch::BatchHeader;
+use milena_log::producers::ProducerEntry;
+use milena_probe::audit;
+use milena_types::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
+
+use super::State;
+
+/// A step of a replica.
+#[derive(Debug)]
+pub enum PartitionStep {
+    /// It has opened its log, which has this name.
+    Opens(TopicPartition),
+    /// It answers from this state from now on.
+    Stands(ReplicaView),
+    /// It is about to delete the records below this offset on request.
+    Deletes(Offset),
+    /// It is about to check the batch of a client.
+    Produces {
+        /// The header of the batch.
+        header: BatchHeader,
+        /// What the log knows about the producer.
+        known: Option<ProducerEntry>,
+    },
+    /// It has given that batch this offset, or has refused it.
+    Answers(Result<Offset, ErrorCode>),
+}
+
+/// The state from which a replica answers.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct ReplicaView {
+    /// The newest leader epoch that it knows.
+    pub leader_epoch: LeaderEpoch,
+    /// Whether it leads in that epoch.
+    pub is_leader: bool,
+    /// The start of its log.
+    pub log_start: Offset,
+    /// The end of the records that it knows to be committed.
+    pub high_watermark: Offset,
+    /// The leader epoch of the last such record, unless that is deleted.
+    pub committed_epoch: Option<LeaderEpoch>,
+    /// The end of its log.
+    pub log_end: Offset,
+}
+
+impl State {
+    /// Shows the simulator from which state this replica answers.
+    pub(super) fn show_view(&self) {
+        audit!(
+            &self.fetcher.partition,
+            PartitionStep::Stands(self.replica_view())
+        );
+    }
+
+    fn replica_view(&self) -> ReplicaView {
+        let high_watermark = self.replica.high_watermark().offset();
+        ReplicaView {
+            leader_epoch: self.replica.leader_epoch(),
+            is_leader: self.replica.is_leader(),
+            log_start: self.view.log_start_offset.offset(),
+            high_watermark,
+            committed_epoch: self.view.epoch_at(high_watermark.plus(-1)),
+            log_end: self.view.log_end_offset.offset(),
+        }
+    }
+}
