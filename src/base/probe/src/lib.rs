@@ -1,21 +1,27 @@
 //! Assertions and marks that the simulator can observe.
 //!
-//! - `always!` states an invariant.
+//! - `always!` states an invariant that this process establishes, whatever its input.
+//! - `verify!` states an invariant of state that came from a peer, a client or a disk. In
+//!   production it does not panic, and [`contain`] tells the owner of that state to stop.
 //! - `sometimes!` and `reachable!` mark states and lines that a good simulation campaign must
 //!   reach.
-//! - `expensive!` states an invariant that is too expensive to check outside the simulator.
+//! - `expensive!` states an invariant that is checked only in the simulator: it takes too long,
+//!   or data that Apache Kafka has written may break it without harm.
 //! - `buggify!` marks a place where the simulator may make rare behaviour common.
 //! - `audit!` shows the simulator a state that was derived from a log, which it compares with the
 //!   history of that log as a [`Digest`].
 //!
-//! Only `sim` installs a hook. Without one, every macro except `always!` costs one predictable
-//! branch. This crate has no dependencies and never changes what production code does.
+//! Only `sim` installs a hook. Without one, `always!` and `verify!` evaluate their condition, and
+//! every other macro costs one predictable branch. This crate has no dependencies.
 
 mod digest;
 
 use std::any::Any;
 use std::cell::RefCell;
+use std::fmt;
 use std::rc::Rc;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 pub use digest::Digest;
 
@@ -35,8 +41,69 @@ pub trait Hook {
     fn audit(&self, _state: &dyn Any, _step: &dyn Any) {}
 }
 
+/// A `verify!` whose condition was false.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Violation(Box<str>);
+
+impl fmt::Display for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
 thread_local! {
     static HOOK: RefCell<Option<Rc<dyn Hook>>> = const { RefCell::new(None) };
+    /// The first violation since the innermost [`contain`] began.
+    static VIOLATION: RefCell<Option<Violation>> = const { RefCell::new(None) };
+}
+
+static REPORT: OnceLock<fn(&Violation)> = OnceLock::new();
+
+/// Makes this process survive a failed `verify!`, and passes the first failure of each one to
+/// `report`. A node calls this when it starts. Without it `verify!` panics, so that no unit test
+/// misses a failure.
+pub fn survive_violations(report: fn(&Violation)) {
+    REPORT.get_or_init(|| report);
+}
+
+/// Runs `step`, and returns its result with the first `verify!` that failed in it. After a failure
+/// the caller must not act on the result, and must stop using the state that `step` worked on.
+pub fn contain<T>(step: impl FnOnce() -> T) -> (T, Option<Violation>) {
+    let outer = VIOLATION.take();
+    let result = step();
+    (result, VIOLATION.replace(outer))
+}
+
+/// The place of one `verify!`.
+#[doc(hidden)]
+pub struct Site {
+    is_reported: AtomicBool,
+}
+
+impl Site {
+    #[expect(clippy::new_without_default, reason = "only statics are made")]
+    pub const fn new() -> Site {
+        Site {
+            is_reported: AtomicBool::new(false),
+        }
+    }
+
+    #[cold]
+    #[track_caller]
+    pub fn fail(&self, condition: &str, message: fmt::Arguments<'_>) {
+        let what = format!("invariant broken: {condition}: {message}");
+        let Some(report) = REPORT.get().filter(|_| hook().is_none()) else {
+            panic!("{what}");
+        };
+
+        let violation = Violation(format!("{what} (at {})", std::panic::Location::caller()).into());
+        if !self.is_reported.swap(true, Ordering::Relaxed) {
+            report(&violation);
+        }
+        VIOLATION.with_borrow_mut(|first| {
+            first.get_or_insert(violation);
+        });
+    }
 }
 
 /// Installs `hook` for this thread, or removes the current one with `None`.
@@ -78,7 +145,7 @@ pub fn show(state: &dyn Any, step: &dyn Any) {
 }
 
 /// States an invariant, also in production: if it is broken, this panics, which ends the process.
-/// Do not use it on external input that is not validated yet.
+/// If a peer, a client or a disk could break it, use `verify!`.
 #[macro_export]
 macro_rules! always {
     ($condition:expr $(,)?) => {
@@ -91,6 +158,24 @@ macro_rules! always {
             stringify!($condition),
             format_args!($($message)+)
         )
+    };
+}
+
+/// States an invariant of state that came from a peer, a client or a disk, and returns whether it
+/// holds. Every replica gets the same data, so a panic would end them all.
+///
+/// A failure panics in the simulator and in tests. In production it is logged once, the enclosing
+/// [`contain`] returns it, and the code goes on: what follows must not panic.
+#[macro_export]
+macro_rules! verify {
+    ($condition:expr, $($message:tt)+) => {
+        if $condition {
+            true
+        } else {
+            static SITE: $crate::Site = $crate::Site::new();
+            SITE.fail(stringify!($condition), format_args!($($message)+));
+            false
+        }
     };
 }
 
@@ -189,6 +274,35 @@ mod tests {
         assert!(std::panic::catch_unwind(|| expensive!(1 > 2, "checked now")).is_err());
         install(None);
         assert!(!buggify!("site"));
+    }
+
+    #[test]
+    fn a_violation_is_contained_in_production_and_panics_under_a_hook() {
+        thread_local!(static REPORTS: Cell<u32> = const { Cell::new(0) });
+        let is_even = |number: u32| verify!(number.is_multiple_of(2), "{number} is odd");
+
+        assert!(std::panic::catch_unwind(|| is_even(1)).is_err());
+
+        survive_violations(|_| REPORTS.set(REPORTS.get() + 1));
+        assert!(!is_even(3));
+        assert_eq!(contain(|| is_even(2)), (true, None));
+
+        let (inner, outer) = contain(|| {
+            is_even(5);
+            is_even(7);
+            contain(|| is_even(9)).1
+        });
+        assert!(
+            outer
+                .unwrap()
+                .to_string()
+                .contains("5 is odd (at src/base/probe/")
+        );
+        assert!(inner.unwrap().to_string().contains("9 is odd"));
+        assert_eq!(REPORTS.get(), 1);
+
+        install(Some(Rc::new(Spy::default())));
+        assert!(std::panic::catch_unwind(|| contain(|| is_even(1))).is_err());
     }
 
     #[test]

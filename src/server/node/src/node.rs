@@ -84,6 +84,8 @@ impl Node {
         monitor: Monitor,
         loggers: Arc<dyn Loggers>,
     ) -> Result<Node, StartError> {
+        milena_probe::survive_violations(|violation| tracing::error!("{violation}"));
+
         let descriptors = Descriptors::new(runtime, &config);
         let runtime = &descriptors.files.runtime();
         monitor.update(|parts| parts.descriptors = Some(descriptors.clone()));

@@ -10,7 +10,7 @@ use syn::{
 };
 
 /// The names of modules, functions, fields and variables that only observe.
-const OBSERVERS: [&str; 16] = [
+const OBSERVERS: [&str; 17] = [
     "warn",
     "audit",
     "shadow",
@@ -23,13 +23,14 @@ const OBSERVERS: [&str; 16] = [
     "check_invariants",
     "assert_invariants",
     "assert_valid",
+    "check_successor",
     "is_consistent",
     "has_same_state",
     "keeps_its_records",
     "stored_form",
 ];
 /// Logging, assertions, audits and marks.
-const OBSERVING_MACROS: [&str; 14] = [
+const OBSERVING_MACROS: [&str; 15] = [
     "audit",
     "trace",
     "debug",
@@ -37,6 +38,7 @@ const OBSERVING_MACROS: [&str; 14] = [
     "warn",
     "error",
     "always",
+    "verify",
     "expensive",
     "assert",
     "assert_eq",
