@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use milena_probe::always;
+use milena_probe::{always, expensive};
 use milena_types::Offset;
 
 use crate::ReadError;
@@ -34,6 +34,12 @@ impl Damaged {
             .ranges
             .partition_point(|known| known.start < merged.start);
         self.ranges.insert(index, merged);
+
+        expensive!(
+            self.ranges
+                .is_sorted_by(|earlier, later| earlier.end <= later.start),
+            "a read finds the next damage by a binary search"
+        );
     }
 
     /// Adds the position in its segment of the batch at `offset`, which follows damage. Reads

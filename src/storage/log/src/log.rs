@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use milena_probe::{always, audit, reachable};
+use milena_probe::{Violation, always, audit, contain, expensive, reachable, verify};
 use milena_runtime::sync::oneshot;
 use milena_runtime::{Disk, File, io};
 use milena_types::{Instant, LeaderEpoch, LogEndOffset, Offset, Timestamp, TopicId};
@@ -66,6 +66,8 @@ pub struct Log {
     pub(crate) gone: Vec<Offset>,
     pub(crate) file_state: FileState,
     pub(crate) fenced: Option<String>,
+    /// The first invariant that this log has broken.
+    pub(crate) violation: Option<Violation>,
     /// How often the log was truncated.
     pub(crate) cuts: u64,
     /// `None` if every commit syncs the segments.
@@ -218,6 +220,10 @@ impl Log {
         always!(
             self.log_end_offset() == earlier.log_end_offset(),
             "the successor of a log has the same end offset"
+        );
+        always!(
+            self.topic_id == earlier.topic_id,
+            "the successor of a log belongs to the same topic"
         );
         self.cuts = earlier.cuts + 1;
         self.epochs = earlier.epochs.clone();
@@ -455,29 +461,100 @@ impl Log {
         }
     }
 
-    pub(crate) fn check_invariants(&self) {
-        always!(self.active.base <= self.active.end);
-        always!(
-            self.start <= self.active.end,
-            "the log start offset is not above the log end offset"
+    /// The first invariant that this log has broken. The owner must then stop using it: unlike a
+    /// fence, this says nothing about the disk, and other logs go on.
+    pub fn violation(&self) -> Option<&Violation> {
+        self.violation.as_ref()
+    }
+
+    /// Runs `step`, and keeps the first `verify!` that fails in it as [`Log::violation`].
+    pub(crate) fn contained<T>(&mut self, step: impl FnOnce(&mut Log) -> T) -> T {
+        let (result, violation) = contain(|| step(self));
+        self.violation = self.violation.take().or(violation);
+        result
+    }
+
+    pub(crate) fn check_invariants(&mut self) {
+        self.contained(|log| log.verify_offsets());
+        self.check_derived_state();
+    }
+
+    /// What every reader and every change relies on. It takes constant time.
+    fn verify_offsets(&self) {
+        let Segment {
+            base, end, size, ..
+        } = self.active;
+        verify!(base <= end, "{self:?}: the active segment starts at {base}");
+        verify!(
+            size == 0 || base < end,
+            "{self:?}: a segment with bytes has offsets"
+        );
+        verify!(
+            self.start <= end,
+            "{self:?}: the local log starts at {}",
+            self.start
+        );
+        expensive!(
+            self.remote_start.is_none_or(|remote| remote <= self.start),
+            "{self:?}: the remote part lies before the local one"
         );
 
-        let first_base = self
-            .rolled
-            .first()
-            .map_or(self.active.base, |first| first.base);
-        always!(
+        let first_base = self.rolled.first().map_or(base, |first| first.base);
+        verify!(
             first_base <= self.start,
-            "the first segment starts at or before the log start offset"
+            "{self:?}: the first segment starts at {first_base}"
         );
-
         if let Some(last) = self.rolled.last() {
-            always!(last.end == self.active.base, "segments are contiguous");
+            verify!(last.end == base, "{self:?}: segments are contiguous");
         }
-        always!(self.active.size == 0 || self.active.end > self.active.base);
+
         if let Some(last) = self.epochs.entries().last() {
-            always!(last.start <= self.active.end);
+            verify!(
+                last.start <= end,
+                "{self:?}: {last:?} starts within the log"
+            );
         }
+    }
+
+    /// Compares what the log has derived from its batches with its segments.
+    fn check_derived_state(&self) {
+        let end = self.active.end;
+        expensive!(
+            self.segments()
+                .zip(self.segments().skip(1))
+                .all(|(earlier, later)| earlier.end == later.base),
+            "{self:?}: all segments are contiguous"
+        );
+        expensive!(
+            self.rolled
+                .iter()
+                .map(|segment| u64::from(segment.size))
+                .sum::<u64>()
+                == self.rolled.bytes(),
+            "{self:?}: retention by size counts each segment once"
+        );
+        expensive!(
+            self.epochs.entries().is_sorted_by(
+                |earlier, later| earlier.epoch < later.epoch && earlier.start < later.start
+            ),
+            "L1: {self:?}: epochs and their starts ascend: {:?}",
+            self.epochs
+        );
+        expensive!(
+            self.producers
+                .transactions()
+                .open()
+                .last()
+                .is_none_or(|(first, _)| *first < end),
+            "{self:?}: an open transaction has a record"
+        );
+        expensive!(
+            self.producers
+                .entries()
+                .flat_map(|(_, producer)| producer.batches())
+                .all(|batch| batch.last_offset < end),
+            "{self:?}: a retry is answered only with offsets that the log has reached"
+        );
     }
 
     /// The damaged offsets that are known so far.

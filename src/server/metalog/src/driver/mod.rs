@@ -371,6 +371,15 @@ impl Driver {
             space::make_room(&self.rt, &self.reserve).await;
         };
 
+        // A node cannot go on without this partition.
+        if let Some(violation) = self.log.violation() {
+            return Err(MetaLogError::Io {
+                directory: self.directory.clone(),
+                what: "the log is inconsistent".to_owned(),
+                cause: violation.to_string(),
+            });
+        }
+
         let end = LogEndOffset(appended.last_offset.next());
         always!(!appended.duplicate && end == self.log.log_end_offset());
         self.uncommitted.add(end.offset(), len);

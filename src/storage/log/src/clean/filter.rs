@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use milena_batch::{Batch, BatchError, Codecs, Limits, Record};
-use milena_probe::always;
+use milena_probe::{always, expensive};
 use milena_types::{Offset, ProducerEpoch, ProducerId, Timestamp};
 
 use super::keys::KeyOffsets;
@@ -122,12 +122,24 @@ impl Filter {
         self.cleaned.records_read += batch.header.records_count.max(0) as u64;
 
         let before = batch.bytes.clone();
+        let header = batch.header;
         let fate = self.fate(&batch, ends_segment)?;
         let kept = if fate.discard {
             fate.keep_empty.then(|| batch.emptied())
         } else {
             self.filter_records(batch, &fate)?
         };
+        expensive!(
+            kept.as_ref()
+                .is_none_or(|kept| kept.header.last_offset() == header.last_offset()
+                    && kept.header.last_sequence() == header.last_sequence()),
+            "a cleaned batch keeps the offset and the sequence by which a retry is known"
+        );
+        expensive!(
+            kept.is_some() || !fate.keep_empty,
+            "a batch that a producer or the end of a segment needs stays"
+        );
+
         self.is_changed |= kept.as_ref().is_none_or(|kept| kept.bytes != before);
 
         if let Some(kept) = &kept {

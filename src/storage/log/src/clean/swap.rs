@@ -15,7 +15,7 @@
 
 use std::sync::Arc;
 
-use milena_probe::{always, audit, reachable, sometimes};
+use milena_probe::{always, audit, expensive, reachable, sometimes};
 use milena_runtime::{Disk, File, io};
 use milena_types::Offset;
 
@@ -166,6 +166,14 @@ impl Log {
             self.rolled.remove(other.base);
         }
         always!(new.segment.base == new.old[0].base);
+        always!(
+            Some(new.segment.end) == new.old.last().map(|last| last.end),
+            "a cleaned segment covers the offsets of those that it replaces"
+        );
+        expensive!(
+            new.next <= new.segment.end,
+            "a cleaned segment has no batch of its successor"
+        );
         self.rolled.insert(new.segment);
         self.note_change();
 

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use milena_batch::{Batch, BatchError, BatchHeader, ControlRecordType, Limits, read_control};
 use milena_machine::SharedMap;
-use milena_probe::always;
+use milena_probe::{always, expensive};
 use milena_types::{Offset, ProducerId};
 
 use crate::segment::txn_index::AbortedTxn;
@@ -84,6 +84,12 @@ impl Survey {
         };
 
         if marker == Marker::Abort {
+            expensive!(
+                self.aborted
+                    .last()
+                    .is_none_or(|last| last.last_offset < header.base_offset),
+                "a survey reads each marker once, and in order"
+            );
             self.aborted.push(AbortedTxn {
                 producer_id: header.producer_id,
                 first_offset,

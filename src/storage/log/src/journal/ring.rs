@@ -1,6 +1,6 @@
 //! Which part of the journal is in use, and where the next group goes. Pure.
 
-use milena_probe::always;
+use milena_probe::{always, expensive};
 
 use super::format::{Cursor, FIRST_GROUP, GROUP_LEN_MAX};
 
@@ -60,6 +60,16 @@ impl Ring {
             position == self.next.position || (position == FIRST_GROUP && !self.has_leftover),
             "a group follows the last one, or wraps around if no failed write lies there"
         );
+        expensive!(
+            !(position + 1..=position + len).contains(&self.oldest.position),
+            "a group does not reach the oldest one, which a replay needs: {self:?}"
+        );
+        expensive!(
+            self.oldest.sequence <= self.synced.sequence
+                && self.synced.sequence <= self.next.sequence,
+            "groups are written, then synced, then freed: {self:?}"
+        );
+
         self.next = Cursor {
             position: position + len,
             sequence: self.next.sequence + 1,

@@ -94,6 +94,7 @@ impl Log {
             gone: Vec::new(),
             file_state,
             fenced: None,
+            violation: None,
             cuts: 0,
             journaling: None,
         })

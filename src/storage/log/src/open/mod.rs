@@ -26,7 +26,7 @@ pub(crate) mod unexpected_files;
 use std::ops::Range;
 use std::sync::Arc;
 
-use milena_probe::{always, audit, reachable, sometimes};
+use milena_probe::{always, audit, expensive, reachable, sometimes};
 use milena_runtime::{BoxFuture, Disk, Entry, EntryKind, Open, io};
 use milena_types::{LogEndOffset, LogStartOffset, Offset, Timestamp, TopicId, Uuid};
 
@@ -302,6 +302,14 @@ impl Log {
             .await
             .map_err(io("writing up to where it was cleaned failed"))?;
         log.check_invariants();
+        expensive!(
+            log.active.end >= plan.end,
+            "{log:?} has all that its recovery planned to keep"
+        );
+        expensive!(
+            log.active.end >= start,
+            "L17: no record below {start} comes back in {log:?}"
+        );
         log.writer.raise(log.active.end);
 
         let report = RecoveryReport {
@@ -651,6 +659,7 @@ impl Opener<'_> {
             gone: Vec::new(),
             file_state,
             fenced: None,
+            violation: None,
             cuts: 0,
             journaling: None,
         }

@@ -3,7 +3,7 @@
 
 use std::collections::VecDeque;
 
-use milena_probe::always;
+use milena_probe::{always, expensive};
 use milena_types::{Offset, ProducerEpoch, Sequence, Timestamp};
 
 use super::ProducerBatch;
@@ -204,6 +204,12 @@ impl ProducerEntry {
             self.transaction_start = Some(base);
         }
 
+        expensive!(
+            self.batches
+                .back()
+                .is_none_or(|last| last.last_offset < base),
+            "a producer's batches are learned once, and in the order of the log"
+        );
         if self.batches.len() == BATCHES_RETAINED {
             self.batches.pop_front();
         }

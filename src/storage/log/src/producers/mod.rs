@@ -16,7 +16,7 @@ mod transactions;
 use std::collections::BTreeMap;
 
 use milena_batch::{Batch, BatchHeader, EndMarker, Limits, read_end_marker};
-use milena_probe::always;
+use milena_probe::{expensive, verify};
 use milena_types::{Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 pub use entry::{BATCHES_RETAINED, BatchMetadata, NO_COORDINATOR_EPOCH, ProducerEntry};
@@ -238,9 +238,26 @@ impl Producers {
     }
 
     fn check_invariants(&self) {
-        always!(
-            self.transactions.open().len() <= self.entries.len(),
+        let open = self.transactions.open();
+        verify!(
+            open.len() <= self.entries.len(),
             "a producer has at most one open transaction"
+        );
+        expensive!(
+            open.iter().all(|(first, id)| self
+                .entries
+                .get(id)
+                .and_then(ProducerEntry::transaction_start)
+                == Some(*first)),
+            "a marker can end each transaction that holds back the last stable offset"
+        );
+        expensive!(
+            self.entries
+                .values()
+                .filter_map(ProducerEntry::transaction_start)
+                .count()
+                == open.len(),
+            "each open transaction holds back the last stable offset"
         );
     }
 }

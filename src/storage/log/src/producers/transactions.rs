@@ -3,7 +3,7 @@
 //! watermark. Pure.
 
 use milena_machine::SharedMap;
-use milena_probe::always;
+use milena_probe::{always, expensive};
 use milena_types::{Offset, ProducerId};
 
 use crate::segment::txn_index::AbortedTxn;
@@ -88,6 +88,10 @@ impl Transactions {
             self.open.get(&first) == Some(&producer_id),
             "an ended transaction was open before"
         );
+        expensive!(
+            first < marker,
+            "a marker follows its transaction: {first}, {marker}"
+        );
         self.open.remove(&first);
         self.add_unreplicated(first, marker);
 
@@ -111,6 +115,12 @@ impl Transactions {
 
     /// Adds the transaction with the newest marker.
     pub(super) fn add_unreplicated(&mut self, first: Offset, marker: Offset) {
+        expensive!(
+            self.unreplicated
+                .last()
+                .is_none_or(|(newest, _)| *newest <= marker),
+            "markers are added in the order of the log"
+        );
         while let Some((&inner_marker, &inner_first)) = self.unreplicated.last()
             && inner_first > first
         {

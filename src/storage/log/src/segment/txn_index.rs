@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use milena_probe::always;
+use milena_probe::{always, expensive};
 use milena_runtime::{Disk, File, Open, io};
 use milena_types::{Offset, ProducerId};
 
@@ -183,6 +183,13 @@ impl TxnIndex {
     /// Writes `entries` after the last one. They count only in the result of `grown`.
     pub async fn write(&self, entries: &[AbortedTxn]) -> io::Result<()> {
         always!(!entries.is_empty());
+        // `adopt` would refuse such a file, and a search could miss an aborted transaction.
+        expensive!(
+            entries.is_sorted_by(|earlier, later| earlier.last_offset < later.last_offset),
+            "aborted transactions are in the order of their markers"
+        );
+        expensive!(entries.iter().all(AbortedTxn::is_plausible), "{entries:?}");
+
         let bytes: Vec<u8> = entries.iter().flat_map(AbortedTxn::encode).collect();
         let position = u64::from(self.len) * ABORTED_TXN_LEN as u64;
         self.file.write_at(position, &[Bytes::from(bytes)]).await

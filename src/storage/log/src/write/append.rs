@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use milena_batch::{Batch, BatchHeader, Limits, StoredBatch, TimestampType};
-use milena_probe::{always, audit, buggify, reachable};
+use milena_probe::{always, audit, buggify, expensive, reachable, verify};
 use milena_runtime::{File, Open, io};
 use milena_types::{LeaderEpoch, Offset, Timestamp};
 
@@ -360,13 +360,19 @@ impl Log {
             Err(error) => return Err(self.fence_io("an append failed", &error)),
         }
 
-        for header in &placed.headers {
-            self.add_written(header);
-        }
+        self.contained(|log| {
+            for header in &placed.headers {
+                log.add_written(header);
+            }
+            verify!(
+                u64::from(log.active.size - position) == placed.bytes,
+                "{log:?}: the lengths in the headers add up to the bytes that were written"
+            );
+        });
 
         self.active.touched = now;
         self.active.aborted = txn_index;
-        self.producers.apply(pending);
+        self.contained(|log| log.producers.apply(pending));
         self.keep_for_journal(position, placed.pieces, placed.bytes);
         self.unsynced
             .insert(self.active.base, self.active.file.clone());
@@ -393,6 +399,10 @@ impl Log {
         }
 
         reachable!("log: a transaction was aborted");
+        expensive!(
+            aborted.iter().all(|txn| txn.last_offset >= self.active.end),
+            "each entry of the transaction index is for a marker of this append"
+        );
         let index = match &self.active.aborted {
             Some(index) => index.clone(),
             None => Box::pin(TxnIndex::create(&self.disk, &self.dir, self.active.base)).await?,
@@ -446,6 +456,12 @@ impl Log {
 
     /// Adds a written batch to the active segment and to the state derived from batch headers.
     fn add_written(&mut self, header: &BatchHeader) {
+        verify!(
+            header.base_offset >= self.active.end,
+            "L1: {self:?} gets a batch at {}",
+            header.base_offset
+        );
+
         let position = self.active.size;
         self.active.growing_mut().add(position, header);
         self.active.size += header.total_len() as u32;

@@ -161,6 +161,10 @@ impl Log {
             });
         }
 
+        always!(
+            self.start == at && self.active.end == at,
+            "{self:?} is empty after a restart at {at}"
+        );
         reachable!("log: a log restarted above its end offset");
         Ok(())
     }

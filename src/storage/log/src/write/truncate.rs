@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use milena_probe::{always, audit, sometimes};
+use milena_probe::{always, audit, expensive, sometimes, verify};
 use milena_runtime::{Open, io};
 use milena_types::{LogEndOffset, Offset};
 
@@ -134,6 +134,16 @@ impl Log {
             });
         }
 
+        self.contained(|log| {
+            verify!(
+                log.active.end <= offset,
+                "L10: {log:?} was truncated to {offset}"
+            );
+            verify!(
+                log.start == start,
+                "L17: a truncation moved the start of {log:?}"
+            );
+        });
         self.check_invariants();
         audit!(self, LogStep::Rebuilt);
         Ok(self.log_end_offset())
@@ -252,7 +262,14 @@ impl Log {
                 .is_none_or(|last| *last <= self.active.end),
             "the snapshots of removed records went with them"
         );
-        producers.restore_age(&self.producers);
+        expensive!(
+            self.resume_points
+                .last()
+                .is_none_or(|last| *last <= self.active.end),
+            "no opening resumes among the removed records"
+        );
+
+        self.contained(|log| producers.restore_age(&log.producers));
         self.producers = producers;
 
         if self.active.end < self.start {

@@ -4,7 +4,7 @@
 //! Unlike in Kafka, the batches on both sides of a hole get the same entry twice (see `witness`).
 
 use milena_batch::{BatchHeader, MAGIC};
-use milena_probe::always;
+use milena_probe::{expensive, verify};
 use milena_types::{Offset, Timestamp};
 
 use super::{Growing, OffsetEntry, TimeEntry, relative};
@@ -113,6 +113,11 @@ impl IndexBuilder {
     /// Adds the next batch of the segment, which has this header at `position`.
     pub(crate) fn add(&mut self, position: u32, header: &BatchHeader) {
         let batch = BatchShape::of(position, header);
+        expensive!(
+            self.previous
+                .is_none_or(|previous| previous.position + previous.len <= position),
+            "batches do not overlap in their segment"
+        );
         let expected = match self.previous {
             Some(previous) => previous.last_offset.next(),
             None if position == 0 => self.base,
@@ -133,7 +138,13 @@ impl IndexBuilder {
 
     /// Adds the next batch of the segment, without regard to holes.
     pub fn batch(&mut self, batch: BatchShape) {
-        always!(batch.last_offset >= self.base);
+        if !verify!(
+            batch.last_offset >= self.base,
+            "{batch:?} lies in the segment at {}",
+            self.base
+        ) {
+            return;
+        }
         if self.first_timestamp.is_none() {
             self.first_timestamp = Some(batch.max_timestamp);
         }
@@ -161,9 +172,14 @@ impl IndexBuilder {
             .rev()
             .take_while(|number| self.offsets.get(*number) == entry)
             .count();
-        if let Some(last) = self.offsets.last().filter(|last| *last != entry) {
-            always!(last.relative_offset < entry.relative_offset);
-            always!(last.position < entry.position);
+        // The last entry may come from a file. An index stays searchable without the new one.
+        if let Some(last) = self.offsets.last().filter(|last| *last != entry)
+            && !verify!(
+                last.relative_offset < entry.relative_offset && last.position < entry.position,
+                "an index ascends: {entry:?} after {last:?}"
+            )
+        {
+            return;
         }
 
         // Kafka's tools take a second entry of zeroes for the end of the index.
