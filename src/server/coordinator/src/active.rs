@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use milena_machine::{Decide, Now};
-use milena_probe::{always, sometimes};
+use milena_probe::{always, expensive, sometimes, verify};
 use milena_runtime::sync::oneshot;
 use milena_types::{ErrorCode, Instant, Offset};
 
@@ -187,7 +187,9 @@ impl<R: Rules> Active<R> {
             let outcome = self.core.expire(now);
             let made_progress =
                 !outcome.records.is_empty() || self.core.next_deadline() != Some(deadline);
-            always!(made_progress, "nothing was due at a deadline");
+            if !verify!(made_progress, "nothing was due at a deadline") {
+                break;
+            }
             self.apply_own(Occasion::Deadline, outcome, now)?;
         }
 
@@ -233,6 +235,11 @@ impl<R: Rules> Active<R> {
         );
 
         let committed = log.committed()?;
+        expensive!(
+            committed >= self.committed,
+            "L6: the high watermark fell from {} within one leader epoch",
+            self.committed
+        );
         self.committed = committed;
         R::set_high_watermark(&mut self.core, committed);
         while let Some(first) = self

@@ -7,7 +7,7 @@ use milena_runtime::Runtime;
 use milena_types::{LeaderEpoch, Offset};
 
 use crate::batches;
-use crate::log::{Log, LogError};
+use crate::log::{Log, LogError, contained};
 use crate::rules::Rules;
 
 /// The task yields after so many bytes, so that it does not delay other tasks of its thread.
@@ -54,9 +54,11 @@ pub(crate) async fn load<R: Rules>(
 
         while !bytes.is_empty() {
             let before = bytes.len();
-            next = loaded
-                .replay_first(rules, &mut bytes, start)
-                .map_err(LogError::Unavailable)?;
+            next = contained(|| {
+                loaded
+                    .replay_first(rules, &mut bytes, start)
+                    .map_err(LogError::Unavailable)
+            })?;
             since_yield += before - bytes.len();
 
             if since_yield >= YIELD_BYTES || buggify!("coordinator: a load yields after each batch")

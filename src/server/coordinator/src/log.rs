@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use milena_batch::Batch;
+use milena_probe::contain;
 use milena_runtime::BoxFuture;
 use milena_types::Offset;
 
@@ -47,4 +48,13 @@ pub trait History: Send + Sync {
     /// Some complete batches, starting with the one that contains `from` or the next one. Empty if
     /// there are none. Fails with a sentence.
     fn read(&self, from: Offset) -> BoxFuture<'_, Result<Bytes, String>>;
+}
+
+/// Runs a `step` of the core. A broken invariant is an error, so the state is dropped before any
+/// record of that step is appended.
+pub(crate) fn contained<T>(step: impl FnOnce() -> Result<T, LogError>) -> Result<T, LogError> {
+    match contain(step) {
+        (result, None) => result,
+        (_, Some(violation)) => Err(LogError::Unavailable(violation.to_string())),
+    }
 }

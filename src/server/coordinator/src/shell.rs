@@ -12,7 +12,7 @@ use crate::active::Active;
 use crate::audit::{Leadership, Shadow};
 use crate::inbox::Inbox;
 use crate::load::{Loaded, load};
-use crate::log::{Log, LogError};
+use crate::log::{Log, LogError, contained};
 use crate::rules::Rules;
 use crate::{Coordinator, Settings};
 
@@ -133,7 +133,7 @@ impl<R: Rules> Shell<R> {
         let log = &*self.log;
         let mut timer: Option<(Instant, BoxFuture<'static, ()>)> = None;
         let mut grace_ends: Option<Instant> = None;
-        active.activate(self.runtime.now())?;
+        contained(|| active.activate(self.runtime.now()))?;
 
         loop {
             let began = self.runtime.clock.now();
@@ -176,7 +176,7 @@ impl<R: Rules> Shell<R> {
             while active.has_room()
                 && let Some(call) = self.inbox.pop()
             {
-                active.decide(call, self.runtime.now())?;
+                contained(|| active.decide(call, self.runtime.now()))?;
             }
 
             // The process was paused, and could not hear its clients. They get time to speak.
@@ -192,7 +192,7 @@ impl<R: Rules> Shell<R> {
             // after the requests, so that a heartbeat that has arrived counts
             if grace_ends.is_none_or(|end| end <= now) {
                 grace_ends = None;
-                active.expire(self.runtime.now())?;
+                contained(|| active.expire(self.runtime.now()))?;
             }
 
             for inspection in self.inbox.take_inspections() {

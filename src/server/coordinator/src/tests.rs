@@ -372,3 +372,18 @@ fn requests_that_wait_for_an_event_take_no_room_from_others() {
     }
     assert!(waiting.iter_mut().all(waits));
 }
+
+#[test]
+fn a_decision_that_breaks_an_invariant_is_not_written_and_the_state_is_loaded_again() {
+    milena_probe::survive_violations(|_| {});
+    let (world, board) = World::serving();
+    let _write = world.call(&board, Board::set("a", "1"));
+    world.commit();
+
+    let refused = world.call(&board, Board::set("a", "poison"));
+    assert_eq!(done(refused), Err(ErrorCode::NotCoordinator));
+    assert_eq!(world.with(|state| state.end), Offset(1));
+
+    world.pass(Duration::from_secs(1));
+    assert_eq!(done(world.call(&board, Board::get("a"))), text("1"));
+}

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_machine::{Decide, Now, Outcome};
+use milena_probe::verify;
 use milena_types::{Instant, Offset};
 use milena_wire::KeyValue;
 
@@ -108,6 +109,7 @@ impl Decide for Board {
             "{offset:?} is applied after {:?}",
             self.next
         );
+        verify!(record.value != "poison", "no text is poison");
         self.next = offset.next();
         self.texts.insert(record.name.clone(), record.value.clone());
     }
