@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use milena_batch::Batch;
 use milena_log::{AppendError, Log};
-use milena_probe::{always, buggify, sometimes};
+use milena_probe::{always, buggify, sometimes, verify};
 use milena_replica::{AckWait, Acknowledgement, Acks, Event};
 use milena_rpc::Request;
 use milena_runtime::Lane;
@@ -149,7 +149,7 @@ impl Partition {
         let (leader_epoch, ambiguous) = self
             .state
             .with(|state| {
-                state.replica.check_leader(expected)?;
+                self.in_service(state, |state| state.replica.check_leader(expected))?;
                 // The gate tells a producer why a half-restored topic takes no write.
                 if !state.copy.is_half_restored {
                     state.check_restored()?;
@@ -210,6 +210,17 @@ impl Partition {
         let log_start = log.log_start_offset();
 
         if appended.duplicate {
+            // The offsets of the original may come from a producer snapshot.
+            let check_original = |_: &mut State| {
+                verify!(
+                    appended.last_offset < log_end.offset(),
+                    "the log has the original of a duplicate: {appended:?}"
+                );
+                Ok(())
+            };
+            self.state
+                .with_now(|state| self.in_service(state, check_original))?;
+
             if let Some(batch) = ambiguous {
                 Box::pin(check_duplicate(&log.view(), &batch, appended.base_offset)).await?;
             }

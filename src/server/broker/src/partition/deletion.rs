@@ -130,6 +130,11 @@ impl Partition {
 
     /// Shows readers the current log.
     pub(super) async fn show(&self, log: &Log) {
-        self.state.with(|state| state.show(log)).await;
+        self.state
+            .with(|state| {
+                state.show(log);
+                self.stop_if_violated(state).send();
+            })
+            .await;
     }
 }

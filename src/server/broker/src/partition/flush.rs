@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_log::{Log, SyncFailed, Unsynced};
-use milena_probe::{always, buggify, sometimes};
+use milena_probe::{always, buggify, expensive, sometimes};
 use milena_replica::Event;
 use milena_runtime::Lane;
 use milena_types::{Instant, LogEndOffset, Offset};
@@ -78,6 +78,11 @@ impl FlushState {
     /// Whether the log up to `log_end` must be submitted now. If so, notes the submission.
     fn begin(&mut self, log_end: LogEndOffset, rolled: bool, now: Instant) -> bool {
         let unsynced = log_end.offset().since(self.submitted);
+        expensive!(
+            unsynced >= 0,
+            "a log that was cut below {} says so",
+            self.submitted
+        );
         if unsynced > 0 {
             self.unsynced_since.get_or_insert(now);
         }

@@ -26,6 +26,8 @@ pub(crate) mod tiering;
 pub(crate) mod traffic;
 pub(crate) mod transactions;
 pub(crate) mod verifications;
+mod violations;
+
 mod waiting_produces;
 
 use std::sync::Arc;
@@ -33,7 +35,7 @@ use std::sync::Arc;
 use milena_log::producers::Producers;
 use milena_log::{Log, LogView};
 use milena_machine::React;
-use milena_probe::always;
+use milena_probe::{Violation, always, contain, verify};
 use milena_replica::{Action, ActiveBrokers, Alteration, Event, OpenedLog, Replica};
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Runtime, Shared, Signal};
@@ -165,6 +167,10 @@ pub(crate) struct State {
     stored_lone_epoch: Option<LeaderEpoch>,
     /// The replicas outside the ISR that have all committed records (KIP-966).
     pub(crate) elr: Vec<NodeId>,
+    /// The first invariant that the core or the log has broken.
+    violation: Option<Violation>,
+    /// Whether the core has given up its role because of `violation`.
+    has_resigned: bool,
 }
 
 impl State {
@@ -196,15 +202,24 @@ impl State {
 
     /// Shows readers `log` as it is now.
     pub(crate) fn show(&mut self, log: &Log) {
-        always!(
-            log.log_start_offset() >= self.view.log_start_offset,
-            "L17: a log start only grows"
-        );
+        let start = self.view.log_start_offset;
+        let (_, violation) = contain(|| {
+            verify!(
+                log.log_start_offset() >= start,
+                "L17: a log start only grows, and it was {start}"
+            )
+        });
+        self.violation = self.violation.take().or(violation);
+
         self.show_replacement(log);
     }
 
     /// As [`State::show`], for a new log that replaced this one and can start at a lower offset.
     pub(crate) fn show_replacement(&mut self, log: &Log) {
+        if self.violation.is_none() {
+            self.violation = log.violation().cloned();
+        }
+
         log.renew_view(&mut self.view);
         self.held_producers.set(self.view.producers.count);
         // A follower sends its log start and its last epoch to the leader.
@@ -293,6 +308,8 @@ impl Partition {
             sidelined_in: None,
             stored_lone_epoch: None,
             elr: Vec::new(),
+            violation: log.violation().cloned(),
+            has_resigned: false,
         };
 
         let topics = &services.counters.traffic;
@@ -438,9 +455,14 @@ impl Partition {
         let is_progress = is_progress_of_replicas(&event, &state.replica);
         let isr_before = state.isr_size();
         state.actions.clear();
-        state
-            .replica
-            .on_event(event, self.runtime.now(), &mut state.actions);
+        if state.violation.is_none() {
+            let now = self.runtime.now();
+            let (replica, actions) = (&mut state.replica, &mut state.actions);
+            ((), state.violation) = contain(|| replica.on_event(event, now, actions));
+        }
+        if state.violation.is_some() {
+            return self.stop_if_violated(state);
+        }
 
         let counters = &self.services.counters;
         counters.isr_resized(isr_before, state.isr_size());
@@ -579,7 +601,7 @@ impl Partition {
 
             // The view has the number of producers, and no append may follow that renews it.
             if !self.directory().has_failed() && log.fenced().is_none() {
-                self.state.with(|state| state.show(log)).await;
+                self.show(log).await;
             }
         }
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use milena_log::LogView;
 use milena_metadata::Image;
-use milena_probe::always;
+use milena_probe::verify;
 use milena_replica::{Candidate, nearest};
 use milena_types::{
     ErrorCode, HighWatermark, Isolation, LastStableOffset, LeaderEpoch, LogStartOffset, NodeId,
@@ -50,8 +50,10 @@ impl Partition {
 
         self.state
             .with(|state| {
-                state.replica.check_leader(current)?;
-                Ok(self.committed(state))
+                self.in_service(state, |state| {
+                    state.replica.check_leader(current)?;
+                    Ok(self.committed(state))
+                })
             })
             .await
     }
@@ -67,9 +69,11 @@ impl Partition {
 
         self.state
             .with(|state| {
-                state.replica.check_reader(current, true)?;
-                state.check_restored()?;
-                Ok(self.committed(state))
+                self.in_service(state, |state| {
+                    state.replica.check_reader(current, true)?;
+                    state.check_restored()?;
+                    Ok(self.committed(state))
+                })
             })
             .await
     }
@@ -80,18 +84,20 @@ impl Partition {
         if self.directory().has_failed() {
             return Err(ErrorCode::KafkaStorageError);
         }
-        Ok(self.state.with(|state| self.committed(state)).await)
+        self.state
+            .with(|state| self.in_service(state, |state| Ok(self.committed(state))))
+            .await
     }
 
     fn committed(&self, state: &State) -> Readable {
         let high_watermark = state.replica.high_watermark();
         let view = state.view();
-        always!(
+        verify!(
             high_watermark.offset() <= view.log_end_offset.offset(),
             "{}: {high_watermark:?} is past the end that readers see",
             self.name
         );
-        always!(
+        verify!(
             view.log_start_offset.offset() <= high_watermark.offset(),
             "L17: {} starts above its high watermark",
             self.name
@@ -114,8 +120,10 @@ impl Partition {
         }
 
         self.state.with_now(|state| {
-            state.replica.check_leader(leader_epoch)?;
-            Ok(state.replica.high_watermark())
+            self.in_service(state, |state| {
+                state.replica.check_leader(leader_epoch)?;
+                Ok(state.replica.high_watermark())
+            })
         })
     }
 

@@ -40,6 +40,11 @@ pub(crate) fn steps_back(
     registration: &Registration,
     snapshot: &Snapshot,
 ) -> bool {
+    // Without another replica, the report would be of no use.
+    if partition.is_stopped() {
+        return registration.replicas.len() > 1;
+    }
+
     let (is_damaged, repair, completeness) = partition
         .state
         .with_now(|state| (state.view().is_damaged(), state.repair, state.completeness));

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use milena_log::deletion::move_aside_files;
 use milena_log::names::{STRAY_DIR_SUFFIX, last_name_of, rescue_id};
 use milena_log::{AppendError, Log, LogError, OFFSET_MAX, Removal};
-use milena_probe::{always, reachable, sometimes};
+use milena_probe::{always, expensive, reachable, sometimes};
 use milena_replica::{
     EpochEnd, Event, FetchAnswer, FollowerLog, NextFetch, Reset, Verdict, may_hide_divergence,
     reset, truncation_point,
@@ -483,6 +483,12 @@ impl Partition {
             Ok(log_end) => log_end,
             Err(error) => return self.truncation_failed(&error),
         };
+        expensive!(
+            log_end.offset() <= to,
+            "L10: {} keeps no record from {to} on, where it diverges",
+            self.name
+        );
+
         if log_end == end_before && log.latest_epoch() == epoch_before {
             sometimes!("a follower had nothing to cut");
             return NextStep::BackOff;

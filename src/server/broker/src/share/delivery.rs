@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use milena_machine::{Now, React};
-use milena_probe::{always, audit, reachable, sometimes};
+use milena_probe::{Violation, always, audit, contain, reachable, sometimes};
 use milena_runtime::sync::{Mutex, Notify, oneshot};
 use milena_runtime::{Lane, Shared};
 use milena_share::partition::{
@@ -218,7 +218,17 @@ impl Delivery {
                 Phase::Closed(error) => return Err(error.clone()),
             };
 
-            let result = call(active, self.shares.runtime.now(), &mut actions);
+            let now = self.shares.runtime.now();
+            let (result, violation) = contain(|| call(active, now, &mut actions));
+            if let Some(violation) = violation {
+                // The actions are dropped with the core, so the stored state stays as it was. The
+                // task of the delivery closes it.
+                let error = self.violated(&violation);
+                *phase = Phase::Closed(error.clone());
+                self.changed.notify_one();
+                return Err(error);
+            }
+
             always!(
                 active.waiting.is_empty() || !active.core.is_stored(),
                 "an acknowledgement waits only for a write that has not ended"
@@ -240,6 +250,17 @@ impl Delivery {
             self.execute(action, state_epoch);
         }
         Ok(Some(result))
+    }
+
+    /// Logs that the core has broken an invariant, and returns the error that ends the delivery.
+    pub(super) fn violated(&self, violation: &Violation) -> ShareError {
+        tracing::error!(
+        group = %self.group_id,
+        partition = %self.partition.name,
+        reason = %violation,
+        "a share partition is unloaded"
+        );
+        ErrorCode::UnknownServerError.into()
     }
 
     /// As [`Delivery::with_active`], for news that concern only an active delivery.

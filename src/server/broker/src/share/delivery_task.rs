@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use milena_config::ShareOffsetReset;
 use milena_machine::React;
-use milena_probe::{always, reachable, sometimes};
+use milena_probe::{always, contain, reachable, sometimes};
 use milena_runtime::{Lane, select};
 use milena_share::partition::{Event, Settings, SharePartition, has_unwritten_letters};
 use milena_share::state::StoredState;
@@ -106,14 +106,18 @@ async fn activate(delivery: &Arc<Delivery>, stored: &StoredState) -> Result<(), 
     } else {
         let start = Offset(stored.start_offset);
         let now = shares.runtime.now();
-        SharePartition::load(start, &stored.batches, settings, now, &mut actions).map_err(
-            |error| {
-                let reason = format!("the stored state of a share partition is invalid: {error}");
-                let partition = &delivery.partition.name;
-                tracing::error!(group = %delivery.group_id, %partition, "{reason}");
-                ShareError::because(ErrorCode::UnknownServerError, reason)
-            },
-        )?
+        let (loaded, violation) =
+            contain(|| SharePartition::load(start, &stored.batches, settings, now, &mut actions));
+        if let Some(violation) = violation {
+            return Err(delivery.violated(&violation));
+        }
+
+        loaded.map_err(|error| {
+            let reason = format!("the stored state of a share partition is invalid: {error}");
+            let partition = &delivery.partition.name;
+            tracing::error!(group = %delivery.group_id, %partition, "{reason}");
+            ShareError::because(ErrorCode::UnknownServerError, reason)
+        })?
     };
 
     delivery.activate(core, stored.state_epoch, actions);

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use milena_config::TopicConfig;
 use milena_log::ClosedSegment;
-use milena_probe::{always, expensive, reachable, sometimes};
+use milena_probe::{always, expensive, reachable, sometimes, verify};
 use milena_runtime::sync::Semaphore;
 use milena_tier::SegmentFiles;
 use milena_tiering::{
@@ -145,10 +145,14 @@ impl Round<'_> {
             .with(|state| state.retention_bound(retained))
             .await;
         let start = bound.max(replica.history.start);
-        always!(
-            retained >= replica.history.start,
-            "retention begins at the log start, and only moves on"
-        );
+        // The catalogue comes from other brokers. A round that fails changes nothing in the store.
+        if !verify!(
+            (replica.history.start..=replica.history.end).contains(&retained),
+            "retention moves the log start to {retained}, which is outside the log"
+        ) {
+            return Err("its remote metadata contradicts its log".to_owned());
+        }
+
         let has_risen = start > replica.history.start;
         if has_risen {
             let by_size = Retention {
