@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use milena_probe::{always, sometimes};
+use milena_probe::{always, expensive, sometimes, verify};
 use milena_types::{
     BrokerEpoch, Instant, LeaderEpoch, LogEndOffset, LogStartOffset, NodeId, Offset, PartitionEpoch,
 };
@@ -97,26 +97,28 @@ impl Follower {
     }
 }
 
-/// Checks what the controller guarantees for every registration.
-pub(crate) fn check_registration(leadership: &Leadership, node: NodeId) {
-    always!(leadership.leader_epoch.get() >= 0, "a leader has an epoch");
-    always!(
+/// Checks what the controller guarantees for every registration. Returns whether `node` can lead.
+pub(crate) fn check_registration(leadership: &Leadership, node: NodeId) -> bool {
+    // A leader does no harm with such an ISR: it removes the stranger, which never fetches.
+    expensive!(
+        leadership
+            .isr
+            .iter()
+            .all(|replica| leadership.replicas.contains(replica)),
+        "L12: the ISR is a subset of the replicas: {leadership:?}"
+    );
+
+    let has_epoch = verify!(leadership.leader_epoch.get() >= 0, "a leader has an epoch");
+    let is_replica = verify!(
         leadership.replicas.contains(&node),
         "{node:?} leads but is not a replica: {leadership:?}"
     );
-    always!(
+    let is_in_sync = verify!(
         leadership.isr.contains(&node),
         "{node:?} leads but is not in the ISR: {leadership:?}"
     );
 
-    let isr_within = leadership
-        .isr
-        .iter()
-        .all(|replica| leadership.replicas.contains(replica));
-    always!(
-        isr_within,
-        "L12: the ISR is a subset of the replicas: {leadership:?}"
-    );
+    has_epoch && is_replica && is_in_sync
 }
 
 impl Leader {
@@ -188,6 +190,17 @@ impl Leader {
             partition_epoch >= self.leadership.partition_epoch,
             "C10: the partition epoch fell"
         );
+        expensive!(
+            isr.iter()
+                .all(|replica| self.leadership.replicas.contains(replica)),
+            "L12: the controller accepted {isr:?} for {:?}",
+            self.leadership
+        );
+        expensive!(
+            isr.iter().all(|replica| self.may_be_in_sync(*replica)),
+            "L5: the high watermark has waited for every member of {isr:?}"
+        );
+
         self.leadership.partition_epoch = partition_epoch;
         self.leadership.isr = isr;
         self.proposed = None;
@@ -196,6 +209,11 @@ impl Leader {
     /// Proposes a new ISR.
     pub(crate) fn propose(&mut self, isr: Vec<(NodeId, BrokerEpoch)>) {
         always!(self.proposed.is_none(), "one ISR change at a time");
+        always!(
+            isr.len() != self.leadership.isr.len(),
+            "a proposal adds or removes replicas"
+        );
+
         self.proposed = Some(Proposal {
             isr,
             unknown_since: None,
@@ -303,6 +321,34 @@ impl Leader {
     /// The first epoch of this node's uninterrupted leadership.
     pub(crate) fn leading_since(&self) -> LeaderEpoch {
         self.leading_since
+    }
+
+    /// Checks this state against the log of `node`, which ends at `log_end`.
+    pub(crate) fn check_invariants(&self, node: NodeId, log_end: LogEndOffset) {
+        verify!(
+            self.epoch_start <= log_end,
+            "L10: the log of a leader ends below the start of its epoch, {:?}",
+            self.epoch_start
+        );
+        expensive!(
+            self.followers
+                .values()
+                .all(|follower| follower.log_end <= Some(log_end)),
+            "no follower counts with records that the leader lacks"
+        );
+        expensive!(
+            self.leadership
+                .replicas
+                .iter()
+                .all(|replica| (*replica == node) != self.followers.contains_key(replica)),
+            "the high watermark can wait for every other replica"
+        );
+        expensive!(
+            self.followers
+                .keys()
+                .all(|follower| self.leadership.replicas.contains(follower)),
+            "a replica that was removed holds nothing back"
+        );
     }
 
     /// Whether the ISR is smaller than `min.insync.replicas`, capped at the number of replicas. A

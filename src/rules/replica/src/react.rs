@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use milena_machine::{Now, React};
-use milena_probe::{always, audit, expensive, sometimes};
+use milena_probe::{always, audit, expensive, sometimes, verify};
 use milena_types::{
     ErrorCode, HighWatermark, Instant, LeaderEpoch, LogEndOffset, NodeId, Offset, PartitionEpoch,
 };
@@ -18,8 +18,8 @@ use crate::{
 
 impl Replica {
     fn become_leader(&mut self, leadership: Leadership, now: Instant, actions: &mut Vec<Action>) {
-        leader::check_registration(&leadership, self.node);
-        if leadership.leader_epoch < self.leader_epoch {
+        let can_lead = leader::check_registration(&leadership, self.node);
+        if !can_lead || leadership.leader_epoch < self.leader_epoch {
             return;
         }
 
@@ -76,6 +76,11 @@ impl Replica {
             return;
         }
 
+        expensive!(
+            leader_epoch > self.leader_epoch || leader.is_none() || matches!(self.role, Role::Idle),
+            "epoch {leader_epoch} has one leader, and not also {leader:?}"
+        );
+
         self.leader_epoch = leader_epoch;
         let next = match leader {
             Some(leader) => Role::Follows {
@@ -92,11 +97,13 @@ impl Replica {
     }
 
     fn appended(&mut self, log_end: LogEndOffset, now: Instant, actions: &mut Vec<Action>) {
-        always!(
+        if !verify!(
             log_end >= self.log_end,
             "an append cannot shorten the log: {log_end:?} < {:?}",
             self.log_end
-        );
+        ) {
+            return;
+        }
 
         self.log_end = log_end;
         if self.advance(now, actions) {
@@ -105,11 +112,14 @@ impl Replica {
     }
 
     fn durable(&mut self, log_end: LogEndOffset, now: Instant, actions: &mut Vec<Action>) {
-        always!(
+        if !verify!(
             log_end <= self.log_end,
             "the durable end cannot pass the log end: {log_end:?} > {:?}",
             self.log_end
-        );
+        ) {
+            return;
+        }
+
         if log_end <= self.durable_end {
             return;
         }
@@ -124,10 +134,13 @@ impl Replica {
     }
 
     fn truncated(&mut self, log_end: LogEndOffset) {
-        always!(
+        if !verify!(
             log_end <= self.log_end,
             "a truncation cannot lengthen the log: {log_end:?}"
-        );
+        ) {
+            return;
+        }
+
         always!(!self.is_leader(), "L10: a leader never truncates its log");
 
         self.truncations += 1;
@@ -153,10 +166,12 @@ impl Replica {
     }
 
     fn restart(&mut self, at: Offset, actions: &mut Vec<Action>) {
-        always!(
+        if !verify!(
             at >= self.log_end.offset(),
             "a log restarts at or after its old end: {at:?}"
-        );
+        ) {
+            return;
+        }
 
         self.truncations += 1;
         self.log_end = LogEndOffset(at);
@@ -369,18 +384,20 @@ impl Replica {
             return false;
         }
 
-        always!(
+        if !verify!(
             reached.offset() <= self.log_end.offset(),
             "L6: {reached:?} is past {:?}",
             self.log_end
-        );
+        ) {
+            return false;
+        }
 
-        if self.config.durable_acks {
-            always!(
-                reached.offset() <= self.durable_end.offset(),
-                "{reached:?} is past {:?}",
-                self.durable_end
-            );
+        if !verify!(
+            reached.offset() <= self.own_end().offset(),
+            "{reached:?} is past {:?}",
+            self.durable_end
+        ) {
+            return false;
         }
 
         self.high_watermark = reached;
@@ -455,8 +472,17 @@ impl React for Replica {
                 .is_none_or(|own| own.leader_epoch == self.leader_epoch),
             "a leader resigns as soon as it hears of another epoch"
         );
-        always!(self.durable_end <= self.log_end);
-        always!(self.high_watermark.offset() <= self.log_end.offset());
+        verify!(
+            self.durable_end <= self.log_end,
+            "only records of the log are durable"
+        );
+        verify!(
+            self.high_watermark.offset() <= self.log_end.offset(),
+            "L6: only records of the log are committed"
+        );
+        if let Some(leader) = self.leader() {
+            leader.check_invariants(self.node, self.log_end);
+        }
     }
 
     /// `None`: lag is checked on [`Event::CheckFollowerLag`], which one task sends to all

@@ -54,6 +54,11 @@ pub fn epoch_end_for_eligible(
 /// leader's answer, `own` this log's largest epoch that is not above it, and `log_end` the log end
 /// offset. If `own` is older, the next fetch continues the search from there (KIP-279).
 pub fn truncation_point(leader: EpochEnd, own: Option<EpochEnd>, log_end: LogEndOffset) -> Offset {
+    always!(
+        own.is_none_or(|own| own.epoch <= leader.epoch),
+        "the search for a common epoch only goes back: {own:?} for {leader:?}"
+    );
+
     let point = match own {
         Some(own) if own.epoch == leader.epoch => own.end.min(leader.end),
         Some(own) => own.end,
