@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use milena_probe::always;
+use milena_probe::{always, verify};
 use milena_types::{BrokerEpoch, NodeId, Offset};
 use milena_wire::messages::broker_registration_change_record::BrokerRegistrationChangeRecord;
 use milena_wire::messages::register_broker_record::RegisterBrokerRecord;
@@ -46,11 +46,11 @@ impl Image {
         };
 
         if let Some(before) = self.brokers.get(&id) {
-            always!(
+            verify!(
                 broker.epoch >= before.epoch,
                 "the epoch of broker {id} fell"
             );
-            always!(
+            verify!(
                 broker.epoch != before.epoch || broker.incarnation == before.incarnation,
                 "two incarnations of broker {id} have one epoch"
             );

@@ -1,6 +1,7 @@
 //! Applies metadata records to the image. This code makes no decisions and never fails: the
 //! controller validated each record before it wrote it. If the log contradicts itself, the process
-//! ends, because it would otherwise serve wrong metadata.
+//! ends, because it would otherwise serve wrong metadata. What Apache Kafka replays without a check,
+//! such as an ISR outside the replicas, is only logged.
 
 mod broker;
 mod partition;

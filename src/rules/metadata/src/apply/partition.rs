@@ -1,7 +1,7 @@
 //! Applies partition records. Each change raises the partition epoch by one (C10). Each leader
 //! record raises the leader epoch, even if the leader stays the same.
 
-use milena_probe::always;
+use milena_probe::{always, expensive, verify};
 use milena_types::{LeaderEpoch, NodeId, PartitionEpoch, PartitionIndex, TopicId};
 use milena_wire::messages::partition_change_record::PartitionChangeRecord;
 use milena_wire::messages::partition_record::PartitionRecord;
@@ -23,6 +23,10 @@ fn recovery(state: i8) -> LeaderRecovery {
     LeaderRecovery::from_code(state).expect("the controller logs only known leader recovery states")
 }
 
+fn is_distinct(members: &[NodeId]) -> bool {
+    (1..members.len()).all(|index| !members[..index].contains(&members[index]))
+}
+
 /// Checks L12 for one partition.
 fn assert_valid(partition: &Partition) {
     let within = |members: &[NodeId]| {
@@ -30,11 +34,11 @@ fn assert_valid(partition: &Partition) {
             .iter()
             .all(|member| partition.replicas.contains(member))
     };
-    always!(
+    verify!(
         within(&partition.isr),
         "L12: ISR outside the replicas: {partition:?}"
     );
-    always!(
+    verify!(
         within(&partition.elr),
         "L12: ELR outside the replicas: {partition:?}"
     );
@@ -46,7 +50,23 @@ fn assert_valid(partition: &Partition) {
     let in_sync = partition
         .leader
         .is_none_or(|leader| partition.isr.contains(&leader));
-    always!(in_sync, "L12: the leader is not in the ISR: {partition:?}");
+    verify!(in_sync, "L12: the leader is not in the ISR: {partition:?}");
+
+    expensive!(
+        is_distinct(&partition.replicas) && is_distinct(&partition.isr),
+        "no broker counts twice towards min.insync.replicas: {partition:?}"
+    );
+    expensive!(
+        within(&partition.adding) && within(&partition.removing),
+        "a reassignment adds and removes only replicas: {partition:?}"
+    );
+    expensive!(
+        partition
+            .adding
+            .iter()
+            .all(|replica| !partition.removing.contains(replica)),
+        "a replica is both added and removed: {partition:?}"
+    );
 }
 
 impl Image {
@@ -88,11 +108,11 @@ impl Image {
             .expect("the topic of a partition exists");
 
         if let Some(before) = topic.partitions.get(&index) {
-            always!(
+            verify!(
                 partition.partition_epoch >= before.partition_epoch,
                 "C10: {record:?} after {before:?}"
             );
-            always!(
+            verify!(
                 partition.leader_epoch >= before.leader_epoch,
                 "{record:?} after {before:?}"
             );

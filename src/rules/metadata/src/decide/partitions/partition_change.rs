@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use milena_probe::{always, sometimes};
+use milena_probe::{contain, expensive, sometimes, verify};
 use milena_types::{DirectoryId, NodeId, PartitionIndex, TopicId};
 use milena_wire::messages::partition_change_record::PartitionChangeRecord;
 
@@ -198,8 +198,9 @@ impl Change<'_> {
             return None;
         }
 
-        self.check_record(&record);
-        Some(record)
+        // The state before comes from the log. A partition that it has made inconsistent stays as it is.
+        let ((), violation) = contain(|| self.check_record(&record));
+        violation.is_none().then_some(record)
     }
 
     /// The new ELR: the replicas that left an ISR that is now smaller than `min.insync.replicas`.
@@ -317,7 +318,7 @@ impl Change<'_> {
         let fenced = after
             .leader
             .is_some_and(|leader| !(self.acceptable)(leader));
-        always!(
+        verify!(
             !fenced || record.leader == NO_LEADER_CHANGE,
             "elected a replica that cannot lead: {record:?}"
         );
@@ -325,18 +326,40 @@ impl Change<'_> {
         let in_sync = after
             .leader
             .is_none_or(|leader| after.isr.contains(&leader));
-        always!(in_sync, "L12: {after:?} from {record:?}");
+        verify!(in_sync, "L12: {after:?} from {record:?}");
         let disjoint = after.elr.iter().all(|replica| !after.isr.contains(replica));
-        always!(disjoint, "L12: {after:?} from {record:?}");
+        verify!(disjoint, "L12: {after:?} from {record:?}");
+
+        let before = self.partition;
+        let was_complete =
+            |replica: &NodeId| before.isr.contains(replica) || before.elr.contains(replica);
+        expensive!(
+            after.elr.iter().all(was_complete),
+            "KIP-966: only a replica with all committed records becomes eligible: {record:?}"
+        );
+        expensive!(
+            after.leader.is_none_or(|leader| was_complete(&leader)
+                || self.isr.contains(&leader)
+                || after.isr == [leader]),
+            "a leader that may lack records is alone in the ISR: {after:?} from {before:?}"
+        );
+        expensive!(
+            after.leader_epoch > before.leader_epoch
+                || before
+                    .replicas
+                    .iter()
+                    .all(|replica| after.replicas.contains(replica)),
+            "a new leader epoch fences the replicas that were removed: {record:?}"
+        );
 
         if let Some(unclean) = self.unclean_shutdown {
-            always!(
+            verify!(
                 after.leader != Some(unclean),
                 "elected a replica after its unclean shutdown: {after:?}"
             );
 
             let is_eligible = after.elr.contains(&unclean) || after.isr.contains(&unclean);
-            always!(
+            verify!(
                 !is_eligible || !self.remember_eligible,
                 "KIP-966: {after:?}"
             );

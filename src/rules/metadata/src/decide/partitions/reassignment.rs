@@ -2,6 +2,7 @@
 //! cancellation. A reassignment must never complete while fewer replicas are in sync than
 //! acknowledgements promise.
 
+use milena_probe::expensive;
 use milena_types::{DirectoryId, NodeId};
 
 use super::assignment::directory_on;
@@ -59,6 +60,13 @@ impl Assignment {
                 .unwrap_or_else(|| directory_on(image, replica));
             replicas.push((replica, directory));
         }
+
+        expensive!(
+            replicas
+                .iter()
+                .any(|(replica, _)| !adding.contains(replica)),
+            "a replica with the records stays until the reassignment completes: {partition:?}"
+        );
 
         Assignment {
             replicas,
