@@ -1,7 +1,7 @@
 //! Applies the records of the log. Unknown and odd records change nothing, so that any log can be
 //! loaded.
 
-use milena_probe::sometimes;
+use milena_probe::{expensive, sometimes};
 use milena_types::{Offset, ProducerId};
 use milena_wire::Str;
 use milena_wire::group_record::GroupRecord;
@@ -175,6 +175,10 @@ impl Groups {
         );
 
         for (group_id, topic, partition) in offsets {
+            expensive!(
+                self.groups.contains_key(&group_id),
+                "group {group_id} stays while a transaction has offsets for it"
+            );
             self.note_offset_change(&group_id, &topic, partition, position);
             if let Some(group) = self.groups.get_mut(&group_id) {
                 group

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use milena_probe::always;
+use milena_probe::{always, expensive};
 use milena_types::{LeaderEpoch, NodeId, Offset, Timestamp, Uuid};
 
 use crate::deleted::Deleted;
@@ -52,6 +52,19 @@ impl Catalogue {
             }
             Record::Change(change) => self.change(&change),
         }
+
+        expensive!(
+            self.segments()
+                .filter(|segment| segment.state == SegmentState::CopyFinished)
+                .count()
+                == self.finished.len(),
+            "readers find all finished segments, and no others"
+        );
+        expensive!(
+            self.finished()
+                .all(|segment| segment.end.since(segment.start) <= self.longest),
+            "a search reaches back to the start of every segment"
+        );
     }
 
     fn change(&mut self, change: &Change) {
@@ -91,6 +104,16 @@ impl Catalogue {
         if segment.state == SegmentState::DeleteFinished {
             return;
         }
+
+        expensive!(segment.start < segment.end, "{} has offsets", segment.id);
+        expensive!(
+            segment
+                .epochs
+                .is_sorted_by(|earlier, later| earlier.0 < later.0 && earlier.1 <= later.1),
+            "the epochs of {} ascend: {:?}",
+            segment.id,
+            segment.epochs
+        );
 
         let segment = Arc::new(segment);
         let id = segment.id.id;

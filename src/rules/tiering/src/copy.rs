@@ -1,5 +1,6 @@
 //! Decides which local segments the leader copies next.
 
+use milena_probe::expensive;
 use milena_types::{Offset, Timestamp};
 
 use crate::replica::{LocalSegment, Replica};
@@ -31,6 +32,11 @@ impl Replica<'_> {
     /// neither a clean election nor the end of a transaction can change what they mean.
     pub fn due_copies(&self, lag: CopyLag, now: Timestamp) -> Vec<LocalSegment> {
         let uncopied = self.uncopied();
+        expensive!(
+            uncopied.is_sorted_by(|earlier, later| earlier.end == later.base),
+            "copies in this order leave no gap in the store"
+        );
+
         let with_active = uncopied.iter().chain(self.local.last());
         let mut newer_bytes: i64 = with_active.map(|segment| i64::from(segment.size)).sum();
 

@@ -1,6 +1,7 @@
 //! Decides where a tiered log starts. Retention only raises the log start offset; each tier then
 //! deletes what lies below it.
 
+use milena_probe::expensive;
 use milena_types::{Offset, Timestamp};
 
 use crate::replica::Replica;
@@ -41,6 +42,7 @@ impl Replica<'_> {
             return start;
         }
 
+        let readable_from = start;
         let mut pieces = self.pieces();
         pieces.retain(|piece| piece.end > start);
         pieces.sort_by_key(|piece| (piece.end, piece.start));
@@ -57,6 +59,11 @@ impl Replica<'_> {
                 start = piece.end;
             }
         }
+
+        expensive!(
+            start <= self.high_watermark.max(readable_from),
+            "L17: retention deletes only committed records, and not those below {start}"
+        );
 
         start
     }

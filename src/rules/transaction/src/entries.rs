@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_machine::Now;
-use milena_probe::always;
+use milena_probe::{always, expensive};
 use milena_types::{Instant, Offset, Timestamp, TopicPartition};
 use milena_wire::Str;
 
@@ -125,6 +125,10 @@ impl Entries {
                 .and_then(|now| deadline(&state, &self.settings, now)),
         };
 
+        expensive!(
+            before.is_none_or(|before| before.offset <= offset),
+            "the records of {id:?} are applied in order, since their offsets identify decisions"
+        );
         let decision = before.map_or(offset, |before| before.offset);
         self.forget_deadline(&id);
         if let Some(deadline) = deadline {

@@ -4,7 +4,7 @@
 //! applying the record gives the same state again.
 
 use bytes::Bytes;
-use milena_probe::{always, expensive, sometimes};
+use milena_probe::{always, expensive, sometimes, verify};
 use milena_types::{ProducerEpoch, ProducerId, Timestamp};
 use milena_wire::messages::transaction_log_value::TransactionLogValue;
 use milena_wire::{TaggedField, UnknownTags};
@@ -233,6 +233,41 @@ impl Transaction {
             partitions: Partitions::default(),
             ..self.next(now)
         }
+    }
+
+    /// Checks a transition to `next`. This state may come from any coordinator's record.
+    pub(crate) fn check_successor(&self, next: &Transaction) {
+        let is_legal = match self.status {
+            Status::Empty | Status::CompleteAbort => {
+                !matches!(next.status, Status::PrepareCommit | Status::CompleteCommit)
+            }
+            Status::CompleteCommit => next.status != Status::PrepareCommit,
+            Status::Ongoing => next.status != Status::Empty,
+            Status::PrepareCommit => next.status == Status::CompleteCommit,
+            Status::PrepareAbort => next.status == Status::CompleteAbort,
+        };
+        verify!(
+            is_legal,
+            "{:?} cannot become {:?}",
+            self.status,
+            next.status
+        );
+
+        // A cluster that was restored may allocate a producer id a second time.
+        expensive!(
+            next.producer_id != self.producer_id || next.producer_epoch >= self.producer_epoch,
+            "a producer that was fenced stays fenced: {next:?} after {self:?}"
+        );
+        expensive!(
+            self.status != Status::Ongoing || next.partitions.contains_all(&self.partitions),
+            "every partition of a transaction gets its marker: {next:?} after {self:?}"
+        );
+        expensive!(
+            next.status != Status::Ongoing
+                || (next.producer_id, next.producer_epoch)
+                    == (self.producer_id, self.producer_epoch),
+            "a transaction belongs to the producer that has the id: {next:?} after {self:?}"
+        );
     }
 
     /// Completes a decided transaction at once if it has no partition that needs a marker.

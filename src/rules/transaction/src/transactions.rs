@@ -171,6 +171,10 @@ impl Transactions {
                 return decision.answer;
             };
 
+            if let Some(before) = existing {
+                before.check_successor(&next);
+            }
+
             if next.status.prepared().is_some() {
                 if !outcome.records.is_empty() {
                     // the decision would follow a record whose offset is unknown
@@ -217,6 +221,7 @@ impl Transactions {
         }
 
         let completed = entry.state.completed(now.wall);
+        entry.state.check_successor(&completed);
         outcome.records.push(self.record(id, &completed));
 
         let waiting = self.waiting.take(id);
@@ -232,6 +237,11 @@ impl Transactions {
         let Some(entry) = self.entries.get(id) else {
             return;
         };
+        always!(
+            entry.state.status.prepared().is_none(),
+            "a decided transaction has no deadline: its id must stay until the markers are written"
+        );
+
         if entry.state.status != Status::Ongoing {
             sometimes!("a transactional id expired");
             outcome.records.push(tombstone(id));
@@ -248,6 +258,8 @@ impl Transactions {
                 .postpone(id, now.monotonic.after(PRODUCER_ID_WAIT));
             return;
         };
+
+        entry.state.check_successor(&aborted);
 
         sometimes!("a transaction timed out");
         outcome.jobs.push(Job::Log(timed_out(id, &entry.state)));

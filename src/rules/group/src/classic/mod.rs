@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_machine::EventKind;
-use milena_probe::always;
+use milena_probe::{always, verify};
 use milena_types::{ErrorCode, Instant, Timestamp};
 use milena_wire::Str;
 use milena_wire::messages::join_group_request::JoinGroupRequest;
@@ -324,7 +324,10 @@ impl Classic {
     }
 
     fn has_all_joined(&self) -> bool {
-        always!(self.joining <= self.members.len());
+        verify!(
+            self.joining <= self.members.len(),
+            "only members wait for a join"
+        );
         self.members.len() == self.joining && self.pending.is_empty()
     }
 }

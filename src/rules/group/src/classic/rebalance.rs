@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_machine::EventKind;
-use milena_probe::{always, reachable, sometimes};
+use milena_probe::{always, expensive, reachable, sometimes, verify};
 use milena_types::{ErrorCode, Instant};
 use milena_wire::Str;
 
@@ -167,6 +167,11 @@ impl Classic {
     }
 
     fn become_empty(&mut self, decision: &mut Decision<'_>) {
+        expensive!(
+            self.joining == 0 && self.static_members.is_empty(),
+            "nothing is left of the members of an empty group"
+        );
+
         self.phase = Phase::Empty;
         self.protocol = None;
         self.leader = None;
@@ -180,6 +185,12 @@ impl Classic {
     /// Tells the members about the new generation.
     fn begin_sync(&mut self, decision: &mut Decision<'_>) {
         always!(self.leader.is_some());
+        expensive!(
+            self.members
+                .values()
+                .all(|member| member.join.is_some() || member.instance_id.is_some()),
+            "only a static member enters a generation without a join"
+        );
 
         self.protocol = Some(self.select_protocol());
         self.subscriptions = self.read_subscriptions();
@@ -209,6 +220,10 @@ impl Classic {
             }
         }
 
+        verify!(
+            joined.len() == self.joining,
+            "every join that was counted is answered"
+        );
         self.joining = 0;
         for (token, member_id) in joined {
             decision.reply(token, Reply::JoinGroup(self.joined(&member_id)));

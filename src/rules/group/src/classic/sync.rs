@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use milena_probe::reachable;
+use milena_probe::{reachable, verify};
 use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
@@ -90,6 +90,11 @@ impl Classic {
         decision: &mut Decision<'_>,
         assignments: Vec<SyncGroupRequestAssignment>,
     ) {
+        verify!(
+            matches!(self.phase, Phase::Completing { .. }),
+            "a generation gets one assignment, after its joins"
+        );
+
         let bytes: usize = assignments.iter().map(|part| part.assignment.len()).sum();
         if bytes > ASSIGNMENTS_BYTES_MAX {
             return self.refuse_assignment(decision, bytes);

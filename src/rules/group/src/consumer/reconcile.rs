@@ -59,6 +59,27 @@ impl Consumer {
             return false;
         }
 
+        expensive!(
+            next.assigned
+                .keys()
+                .all(|partition| !next.revoking.contains_key(partition)),
+            "a member does not keep a partition that it must revoke"
+        );
+        expensive!(
+            next.revoking
+                .keys()
+                .all(|partition| current.owned_since(partition).is_some()),
+            "a member revokes only what it owns"
+        );
+        expensive!(
+            next.revoking.is_empty() || next.state == State::Unrevoked,
+            "a member with partitions to revoke is waited for"
+        );
+        expensive!(
+            next.epoch <= self.hard.assignment_epoch.max(current.epoch),
+            "G3: no step takes a member past the assignment"
+        );
+
         let is_changed = !next.assigned.keys().eq(current.assigned.keys());
         self.write_current(decision, member_id, &next);
         is_changed

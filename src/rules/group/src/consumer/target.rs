@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use milena_config::{Assignor, ConsumerGroupConfig};
 use milena_machine::EventKind;
-use milena_probe::expensive;
+use milena_probe::{expensive, verify};
 use milena_wire::Str;
 
 use super::assignors::{Subscriber, Topic, assign, is_complete};
@@ -151,6 +151,11 @@ impl Consumer {
         expensive!(
             is_complete(&topics, &targets),
             "G2: each partition is in the target of one subscriber"
+        );
+
+        verify!(
+            targets.len() == members.len(),
+            "G2: a member without a new target would keep its old partitions"
         );
 
         let group_id = decision.group_id;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use milena_config::ShareGroupConfig;
 use milena_machine::EventKind;
+use milena_probe::{expensive, verify};
 use milena_wire::Str;
 
 use super::assignor::{Pools, assign};
@@ -114,6 +115,20 @@ impl Share {
         let members = &self.hard.members;
         let previous: Vec<_> = members.values().map(|member| &member.target).collect();
         let targets = assign(&self.pools(decision), &previous);
+
+        verify!(
+            targets.len() == members.len(),
+            "a member without a new target would keep its old partitions"
+        );
+        expensive!(
+            targets.iter().flatten().all(|(topic, index)| self
+                .hard
+                .partitions
+                .initialized
+                .get(topic)
+                .is_some_and(|ready| ready.partitions.contains(index))),
+            "only partitions with share state are assigned"
+        );
 
         let group_id = decision.group_id;
         let mut records = Vec::new();

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use milena_probe::expensive;
 use milena_types::Instant;
 use milena_wire::Str;
 use milena_wire::messages::streams_group_member_metadata_value::StreamsGroupMemberMetadataValue;
@@ -90,6 +91,11 @@ impl Current {
             return self.clone();
         }
 
+        expensive!(
+            self.epoch <= target_epoch,
+            "G3: the epoch of a member never falls"
+        );
+
         let mut next = Current {
             epoch: self.epoch,
             previous_epoch: self.epoch,
@@ -141,6 +147,18 @@ impl Current {
                 next.is_waiting = true;
             }
         }
+
+        expensive!(
+            next.assigned
+                .iter()
+                .all(|(task, held)| held.role != Role::Active
+                    || target.get(task) == Some(&Role::Active)),
+            "a member in the target's epoch runs only tasks of its target"
+        );
+        expensive!(
+            next.is_waiting || next.tasks() == *target,
+            "a member that waits for nothing has its whole target"
+        );
 
         next
     }

@@ -183,6 +183,10 @@ impl Quorum {
 
     /// Becomes a candidate in the next epoch.
     pub(crate) fn become_candidate(&mut self, now: Now, actions: &mut Vec<Action>) {
+        always!(
+            matches!(self.role, Role::Prospective(_)),
+            "KIP-996: only a pre-vote leads to a candidacy"
+        );
         let epoch = self.epoch().next();
         always!(epoch <= EPOCH_MAX);
 
@@ -201,6 +205,10 @@ impl Quorum {
             "a leader is elected by a majority"
         );
 
+        always!(
+            matches!(self.role, Role::Candidate(_)),
+            "only a candidate becomes leader"
+        );
         let granting = tally.granted().clone();
         let leader = Leader::new(
             self.epoch(),

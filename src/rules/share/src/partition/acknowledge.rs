@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use milena_machine::Now;
-use milena_probe::sometimes;
+use milena_probe::{sometimes, verify};
 use milena_types::{ErrorCode, Instant, Offset};
 
 use super::SharePartition;
@@ -188,6 +188,11 @@ impl SharePartition {
         verdict: Verdict,
         now: Instant,
     ) {
+        verify!(
+            matches!(status.state, State::Acquired { .. }),
+            "a record gets one verdict for each delivery: {status:?}"
+        );
+
         let delivery_count = status.delivery_count;
         match verdict {
             Verdict::Gap => self.end_deliveries(offsets, delivery_count, State::Archived),

@@ -162,6 +162,10 @@ impl SharePartition {
         }
 
         let acquired = self.lock(selection, &fetch.member, now);
+        expensive!(
+            acquired.is_sorted_by(|earlier, later| earlier.last_offset < later.first_offset),
+            "a member gets each record once, and in order"
+        );
         self.settle(now, actions);
 
         match key_error {

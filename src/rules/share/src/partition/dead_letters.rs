@@ -4,7 +4,7 @@
 //! again. A leader that fails between the letter and "archived" leaves the work to its successor,
 //! which writes the letter a second time.
 
-use milena_probe::sometimes;
+use milena_probe::{always, expensive, sometimes};
 use milena_types::Instant;
 
 use super::SharePartition;
@@ -34,6 +34,11 @@ impl SharePartition {
             return;
         }
 
+        always!(
+            self.letters.is_empty(),
+            "one write of dead letters at a time"
+        );
+
         let mut room = MAX_LETTERS;
         for (offsets, status) in archiving {
             let waiting = offsets.end.since(offsets.start);
@@ -62,6 +67,12 @@ impl SharePartition {
         self.letter_write.succeeded();
         for letters in std::mem::take(&mut self.letters) {
             let offsets = letters.first_offset..letters.last_offset.next();
+            expensive!(
+                self.ranges
+                    .within(offsets.clone())
+                    .all(|(_, status)| matches!(status.state, State::Archiving(_))),
+                "a record waits while its dead letter is written: {offsets:?}"
+            );
             self.end_deliveries(offsets, letters.delivery_count, State::Archived);
         }
     }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use milena_probe::always;
+use milena_probe::{expensive, verify};
 use milena_types::{Instant, Offset};
 
 use super::event::Cause;
@@ -218,11 +218,24 @@ impl Ranges {
 
     /// Gives `status` to all of `offsets`.
     pub(super) fn set(&mut self, offsets: Range<Offset>, status: Status) {
-        always!(self.start <= offsets.start && offsets.start < offsets.end);
-        always!(offsets.end <= self.end);
-        always!(
+        let is_within = verify!(
+            self.start <= offsets.start && offsets.start < offsets.end && offsets.end <= self.end,
+            "{offsets:?} lie between {} and {}",
+            self.start,
+            self.end
+        );
+        let may_change = verify!(
             offsets.start >= self.delivery_start || status.state.has_ended(),
             "a record whose deliveries have ended is not offered again"
+        );
+        if !is_within || !may_change {
+            return;
+        }
+
+        expensive!(
+            self.within(offsets.clone())
+                .all(|(_, before)| before.delivery_count <= status.delivery_count),
+            "a delivery count never falls, or the coordinator would keep the old state: {offsets:?}"
         );
 
         self.split_at(offsets.start);
@@ -254,6 +267,20 @@ impl Ranges {
             self.ended_entries += i64::from(first == self.delivery_start);
             self.delivery_start = entry.end;
         }
+
+        verify!(
+            self.delivery_start <= self.end,
+            "deliveries start within the ranges"
+        );
+        verify!(
+            (0..=self.entries.len() as i64).contains(&self.ended_entries),
+            "the window counts {} ended ranges",
+            self.ended_entries
+        );
+        verify!(
+            self.acquired_count + self.finished_count <= count(&(self.start..self.end)),
+            "no record is both held and finished"
+        );
     }
 
     fn split_at(&mut self, offset: Offset) {

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use milena_machine::Now;
-use milena_probe::{always, sometimes};
+use milena_probe::{always, expensive, sometimes};
 use milena_types::{Instant, Offset};
 
 use super::SharePartition;
@@ -174,6 +174,11 @@ impl SharePartition {
             let storage = Storage::Writing;
             self.ranges.set(offsets, Status { storage, ..status });
         }
+
+        expensive!(
+            batches.is_sorted_by(|earlier, later| earlier.last_offset < later.first_offset),
+            "a write has one state for each record"
+        );
 
         self.last_write = WriteId(self.last_write.0 + 1);
         let finished_count = self.ranges.finished_count();

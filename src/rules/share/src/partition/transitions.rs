@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use milena_machine::exponential_backoff;
-use milena_probe::sometimes;
+use milena_probe::{expensive, sometimes, verify};
 use milena_types::{Instant, Offset};
 
 use super::SharePartition;
@@ -14,6 +14,14 @@ use super::ranges::{State, Status, Storage};
 impl SharePartition {
     /// Lets fetches have `offsets`, as far as the order of their keys allows.
     pub(super) fn offer(&mut self, offsets: Range<Offset>, status: Status) {
+        expensive!(
+            matches!(
+                status.state,
+                State::Available | State::Blocked | State::Released { .. }
+            ),
+            "a record that is held or finished is not offered: {status:?}"
+        );
+
         let Some(key_order) = &self.key_order else {
             let state = State::Available;
             self.ranges.set(offsets, Status { state, ..status });
@@ -43,6 +51,11 @@ impl SharePartition {
 
     /// Ends a delivery that did not succeed. The next one starts no earlier than `until`.
     pub(super) fn release(&mut self, offsets: Range<Offset>, status: Status, until: Instant) {
+        verify!(
+            matches!(status.state, State::Acquired { .. }),
+            "only a record that is held is released: {status:?}"
+        );
+
         if status.delivery_count >= self.settings.delivery_count_limit {
             sometimes!("a record of a share group reached the delivery count limit");
             self.give_up(offsets, status.delivery_count, Cause::DeliveryCountExceeded);

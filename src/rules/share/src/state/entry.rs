@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 use std::ops::Range;
 use std::sync::Arc;
 
-use milena_probe::sometimes;
+use milena_probe::{expensive, sometimes};
 use milena_types::{ErrorCode, Offset, Timestamp};
 use milena_wire::messages::share_snapshot_key::ShareSnapshotKey;
 use milena_wire::messages::share_snapshot_value::{self, ShareSnapshotValue};
@@ -326,11 +326,22 @@ impl Entry {
         state.leader_epoch = leader_epoch;
         state.delivery_complete_count = value.delivery_complete_count;
         if value.start_offset != UNKNOWN_OFFSET {
+            expensive!(
+                value.start_offset >= state.start_offset,
+                "only a snapshot lowers the start offset from {}",
+                state.start_offset
+            );
             state.start_offset = value.start_offset;
         }
 
         let changed = normalize(&batches, state.start_offset);
         state.batches = merge(&state.batches, &changed, state.start_offset);
+        expensive!(
+            state
+                .batches
+                .is_sorted_by(|earlier, later| earlier.last_offset < later.first_offset),
+            "the next merge needs sorted and disjoint batches"
+        );
         self.updates += 1;
     }
 }
