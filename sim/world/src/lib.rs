@@ -3,7 +3,7 @@
 //!
 //! A run is `run(seed, limit, |world| async { .. })`. The future adds nodes, starts production code
 //! on them through a [`milena_runtime::Runtime`], and injects faults. Every event is hashed;
-//! [`double_run`] checks that a seed always gives the same run. Nothing here may read a real clock,
+//! [`double_run`] checks that a seed always gives the same run. No run may depend on a real clock,
 //! a real disk or process-wide state. Only `executor/` names madsim and starts threads.
 //!
 //! A test that asserts exact times or counts drives a [`SteppedWorld`] instead. One that crashes a

@@ -5,6 +5,7 @@ use std::time::Duration;
 use milena_world::Salt;
 
 use super::costs::{Costs, Footprint, SCALE};
+use super::cpu::{self, Timing};
 use super::lines::{Lifetime, Repeated};
 use super::nodes::{Fallible, Nodes};
 use super::users::{Step, Users};
@@ -20,6 +21,8 @@ const RETRIES: usize = 20;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Time for the work that follows a response.
 const AFTERMATH: Duration = Duration::from_millis(20);
+/// How often the CPU time of each step is measured, before and after the history.
+const TIMED_ROUNDS: usize = 3;
 const FAILOVER: &str = "a failover";
 
 /// What one step has cost.
@@ -34,8 +37,14 @@ struct Measurement {
     recoveries: Vec<(&'static str, Costs)>,
 }
 
-pub(super) async fn check(nodes: &Nodes, users: &Users, lifetime: &Lifetime) -> Fallible {
+/// Returns the verdict on CPU times, on which the run must not act before its end.
+pub(super) async fn check(
+    nodes: &Nodes,
+    users: &Users,
+    lifetime: &Lifetime,
+) -> Fallible<Result<(), String>> {
     users.do_everything().await?;
+    let young = time_steps(nodes, users).await?;
     let empty = measure(nodes, users, lifetime.restart).await?;
 
     // Nobody lists which requests create something. Those that leave nothing are not repeated.
@@ -64,6 +73,7 @@ pub(super) async fn check(nodes: &Nodes, users: &Users, lifetime: &Lifetime) -> 
     for (step, small_sample) in samples {
         check_step(nodes, users, step, &small_sample).await?;
     }
+    let old = time_steps(nodes, users).await?;
     let large = measure(nodes, users, lifetime.restart).await?;
 
     for (index, (what, without_history)) in empty.recoveries.into_iter().enumerate() {
@@ -89,7 +99,28 @@ pub(super) async fn check(nodes: &Nodes, users: &Users, lifetime: &Lifetime) -> 
         .footprint
         .is_linear(&empty.footprint, &small.footprint);
     nodes.judge.check(&MEMORY, verdict);
-    Ok(())
+    Ok(cpu::compare(&young, &old))
+}
+
+/// The steps take turns, so that a busy moment of the machine does not spoil all samples of one.
+async fn time_steps(nodes: &Nodes, users: &Users) -> Fallible<Vec<Timing>> {
+    let world = &nodes.cluster.world;
+    let mut timings = Vec::<Timing>::new();
+    for _ in 0..TIMED_ROUNDS {
+        for (index, step) in Step::all().into_iter().enumerate() {
+            let (response_bytes, tasks) = world.cpu_times(perform(nodes, users, step)).await;
+            let timing = Timing {
+                step: step.to_string(),
+                response_bytes: response_bytes?,
+                tasks,
+            };
+            match timings.get_mut(index) {
+                Some(earlier) => earlier.keep_least(&timing),
+                None => timings.push(timing),
+            }
+        }
+    }
+    Ok(timings)
 }
 
 async fn repeat(users: &Users, history: &[Repeated], times: u64) -> Fallible {
@@ -143,12 +174,18 @@ async fn measure(nodes: &Nodes, users: &Users, restart: Last) -> Fallible<Measur
 
 async fn sample(nodes: &Nodes, users: &Users, step: Step) -> Fallible<Sample> {
     let before = nodes.costs();
-    let response_bytes = users.perform(step).await? as u64;
-    nodes.cluster.world.sleep(AFTERMATH).await;
+    let response_bytes = perform(nodes, users, step).await? as u64;
     Ok(Sample {
         costs: nodes.costs().since(&before),
         response_bytes,
     })
+}
+
+/// Performs `step`, and waits for the work that follows it. Returns the size of its responses.
+async fn perform(nodes: &Nodes, users: &Users, step: Step) -> Fallible<usize> {
+    let response_bytes = users.perform(step).await?;
+    nodes.cluster.world.sleep(AFTERMATH).await;
+    Ok(response_bytes)
 }
 
 impl Sample {

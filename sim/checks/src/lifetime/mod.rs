@@ -5,6 +5,7 @@
 
 mod ageing;
 mod costs;
+mod cpu;
 mod deletion;
 mod growth;
 mod lines;
@@ -19,7 +20,7 @@ pub use lines::{draw, kinds};
 use crate::cluster::Cluster;
 use crate::observation::Observation;
 use crate::oracle::Judge;
-use crate::oracle::direct::LEFTOVERS;
+use crate::oracle::direct::{LEFTOVERS, REQUEST_COST};
 use crate::plan::Plan;
 use crate::workload::RunContext;
 use costs::Footprint;
@@ -44,7 +45,7 @@ async fn live(context: &RunContext, lifetime: &Lifetime) -> Fallible {
     let new = empty(&nodes, &users).await?;
 
     users.create_topics().await?;
-    growth::check(&nodes, &users, lifetime).await?;
+    let cpu_verdict = growth::check(&nodes, &users, lifetime).await?;
     ageing::check(&nodes, &users, &lifetime.skips).await?;
 
     if context.cluster.node.incarnation() == 1 {
@@ -52,6 +53,10 @@ async fn live(context: &RunContext, lifetime: &Lifetime) -> Fallible {
     }
     let old = empty(&nodes, &users).await?;
     context.judge.check(&LEFTOVERS, old.returns_to(&new));
+
+    // This comes last, so that the events and the hash are the same whatever the verdict is.
+    context.cluster.world.keep_failures_out_of_trace();
+    context.judge.check(&REQUEST_COST, cpu_verdict);
     Ok(())
 }
 

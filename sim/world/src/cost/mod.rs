@@ -4,7 +4,7 @@
 //!
 //! A block of memory belongs to the task that has allocated it, until anybody frees it. The memory
 //! of the world itself, such as files and timers, belongs to nobody. Work that neither allocates,
-//! reads nor waits is not seen.
+//! reads nor waits shows only in [`World::cpu_times`].
 
 mod allocator;
 
@@ -12,8 +12,11 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, HashMap};
 use std::hash::{BuildHasherDefault, Hasher};
 use std::hint::black_box;
+use std::time::Duration;
 
 pub use allocator::Counting;
+
+use crate::world::World;
 
 /// What the tasks of one name have spent on a node, and what they hold.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -51,6 +54,14 @@ struct Ledger {
     /// By the address of a block.
     owners: HashMap<usize, Account, BuildHasherDefault<AddressHasher>>,
     has_allocator: bool,
+    stopwatch: Option<Stopwatch>,
+}
+
+/// Divides the real CPU time of this thread among the accounts.
+struct Stopwatch {
+    /// When the payer last changed.
+    last_reading: Duration,
+    spent: BTreeMap<Account, Duration>,
 }
 
 thread_local! {
@@ -91,6 +102,54 @@ pub(crate) fn of_node(node: usize, running: Option<u64>) -> BTreeMap<&'static st
     sums
 }
 
+impl World {
+    /// Awaits `work`, and also returns the real CPU time that tasks have spent meanwhile, by name.
+    /// It covers the nodes that [count costs](crate::Node::count_costs), and is zero except on Linux.
+    ///
+    /// The times differ from run to run, so nothing that the run does may depend on them.
+    pub async fn cpu_times<T>(
+        &self,
+        work: impl Future<Output = T>,
+    ) -> (T, BTreeMap<&'static str, Duration>) {
+        with_ledger(|ledger| {
+            ledger.stopwatch = Some(Stopwatch {
+                last_reading: thread_cpu_time(),
+                spent: BTreeMap::new(),
+            });
+        });
+        let value = work.await;
+
+        let mut times = BTreeMap::new();
+        with_ledger(|ledger| {
+            let stopwatch = ledger.stopwatch.take().expect("one measurement at a time");
+            for (payer, account) in &ledger.accounts {
+                if let Some(spent) = stopwatch.spent.get(account) {
+                    *times.entry(payer.task).or_default() += *spent;
+                }
+            }
+        });
+        (value, times)
+    }
+}
+
+/// madsim answers for the clocks of the C library. Only on Linux does rustix ask the kernel itself.
+fn thread_cpu_time() -> Duration {
+    if !cfg!(target_os = "linux") {
+        return Duration::ZERO;
+    }
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
+    Duration::try_from(time).expect("a CPU time is not negative")
+}
+
+/// Lets `account` pay from now on, and returns the one that has paid so far.
+fn switch_to(account: Option<Account>) -> Option<Account> {
+    let previous = CURRENT.replace(account);
+    if previous != account {
+        with_ledger(|ledger| ledger.end_lap(previous));
+    }
+    previous
+}
+
 /// Decides who pays for allocations until it is dropped.
 pub(crate) struct Charge {
     previous: Option<Account>,
@@ -99,26 +158,28 @@ pub(crate) struct Charge {
 impl Charge {
     /// For one turn of a task.
     pub(crate) fn turn_of(payer: Payer) -> Charge {
-        let charge = Charge::nobody();
+        let mut paying = None;
         with_ledger(|ledger| {
             let account = ledger.account(payer);
             ledger.costs[account].turns += 1;
-            CURRENT.set(Some(account));
+            paying = Some(account);
         });
-        charge
+        Charge {
+            previous: switch_to(paying),
+        }
     }
 
     /// For the world's own work during a turn.
     pub(crate) fn nobody() -> Charge {
         Charge {
-            previous: CURRENT.take(),
+            previous: switch_to(None),
         }
     }
 }
 
 impl Drop for Charge {
     fn drop(&mut self) {
-        CURRENT.set(self.previous);
+        switch_to(self.previous);
     }
 }
 
@@ -168,6 +229,19 @@ fn with_ledger(act: impl FnOnce(&mut Ledger)) {
 }
 
 impl Ledger {
+    /// Charges the CPU time since the last change of the payer to `account`.
+    fn end_lap(&mut self, account: Option<Account>) {
+        let Some(stopwatch) = &mut self.stopwatch else {
+            return;
+        };
+
+        let now = thread_cpu_time();
+        let began = std::mem::replace(&mut stopwatch.last_reading, now);
+        if let Some(account) = account {
+            *stopwatch.spent.entry(account).or_default() += now - began;
+        }
+    }
+
     fn account(&mut self, payer: Payer) -> Account {
         *self.accounts.entry(payer).or_insert_with(|| {
             self.costs.push(Cost::default());

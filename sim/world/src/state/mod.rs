@@ -39,6 +39,8 @@ pub(crate) struct State {
     pub(crate) buckets: BTreeMap<String, BucketState>,
     pub(crate) marks: Marks,
     pub(crate) failure: Option<Failure>,
+    /// Whether a failure is an event, and so part of the hash.
+    pub(crate) traces_failures: bool,
     /// The run has ended, and nothing changes its result any more.
     pub(crate) over: bool,
     pub(crate) driver: Option<Waker>,
@@ -75,6 +77,7 @@ impl State {
             net: Net::default(),
             buckets: BTreeMap::new(),
             failure: None,
+            traces_failures: true,
             over: false,
             driver: None,
             next_task: 0,
@@ -111,8 +114,10 @@ impl State {
             return;
         }
 
-        let text = failure.to_string();
-        self.note(DRIVER, "failure", &[digest(text.as_bytes())], || text);
+        if self.traces_failures {
+            let text = failure.to_string();
+            self.note(DRIVER, "failure", &[digest(text.as_bytes())], || text);
+        }
         self.failure = Some(failure);
         if let Some(driver) = self.driver.take() {
             driver.wake();

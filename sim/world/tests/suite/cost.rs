@@ -65,6 +65,27 @@ fn counts_repeat_and_do_not_change_the_run() {
 }
 
 #[test]
+fn a_verdict_on_cpu_times_does_not_change_the_run() {
+    let simulate = |is_judged: bool| {
+        run(0, MINUTE, move |world| async move {
+            let node = world.node("a");
+            node.count_costs();
+            node.boot_idle();
+            if !is_judged {
+                return drop(node.run(copy).await);
+            }
+
+            let (_, times) = world.cpu_times(node.run(copy)).await;
+            world.keep_failures_out_of_trace();
+            world.fail("cpu", format!("{:?}", times["run"]));
+        })
+    };
+    let judged = simulate(true);
+    assert!(matches!(judged.failure, Some(Failure::Oracle { .. })));
+    assert_eq!(judged.hash, simulate(false).hash);
+}
+
+#[test]
 fn skipped_time_costs_one_turn_and_moves_the_limit_of_the_run() {
     let week = MINUTE * 60 * 24 * 7;
     let result = run(0, MINUTE, move |world| async move {
