@@ -76,6 +76,7 @@ async fn boot(world: &World) -> (Node, Node) {
     let node = world.node("n1");
     node.disk("data");
     node.disk("metadata");
+    node.let_calls_block();
     boot_broker(&node, properties);
 
     let client = world.node("c");

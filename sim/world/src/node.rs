@@ -296,7 +296,8 @@ impl Node {
 
     /// From now on a call to a disk blocks the thread on which `milena-host` makes it. A task with
     /// its own thread does nothing else while it writes, or syncs a few files. Sending a file from a
-    /// stalled disk blocks the lane.
+    /// stalled disk blocks the lane. Every other call to a stalled disk stops its caller, even one
+    /// that only asks for a size.
     pub fn let_calls_block(&self) {
         let mut state = self.world.lock();
         state.nodes[self.index].calls_block = true;

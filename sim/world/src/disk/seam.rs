@@ -16,7 +16,7 @@ use milena_runtime::{
     BoxFuture, Disk, DiskWork, Entry, File, FileWrite, MeteredCall, Open, Space, Storage,
     UNCACHED_BLOCK,
 };
-use milena_types::Instant;
+use milena_types::{Instant, Timestamp};
 
 use crate::cost::count_read;
 use crate::descriptor::Descriptor;
@@ -163,6 +163,31 @@ impl Drop for UnderWay<'_> {
 }
 
 impl Access {
+    /// What the process of `port` finds at `path`.
+    fn at(port: &Port, path: &str) -> Access {
+        let mut state = port.world.lock();
+        let disk = state.found_at(port.node, path);
+        Access {
+            port: port.clone(),
+            generation: state.volume_made(port.node, &disk).generation,
+            disk,
+            work: DiskWork::new(|| Instant(now_ns())),
+        }
+    }
+
+    /// For a call about a size, a time or a name, which takes no time while the disk works.
+    /// `milena-host` leaves such a call to another thread, so a stalled disk stops only its caller.
+    async fn until_it_answers(&self) {
+        if self.port.world.lock().nodes[self.port.node].calls_block {
+            let unstalled = Unstalled {
+                access: self,
+                blocks_own_thread: false,
+                waited: false,
+            };
+            unstalled.await;
+        }
+    }
+
     /// Begins `operation`, waits for its time, and then lets `act` change the volume.
     async fn operate<T>(
         &self,
@@ -422,18 +447,7 @@ impl Drop for SimDisk {
 impl Storage for Port {
     fn mount<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<Arc<dyn Disk>>> {
         Box::pin(async move {
-            let access = {
-                let mut state = self.world.lock();
-                let disk = state.found_at(self.node, path);
-                let generation = state.volume_made(self.node, &disk).generation;
-                Arc::new(Access {
-                    port: self.clone(),
-                    disk,
-                    generation,
-                    work: DiskWork::new(|| Instant(now_ns())),
-                })
-            };
-
+            let access = Arc::new(Access::at(self, path));
             let mount = self.world.lock().serial();
             let operation = Operation::new(DiskOp::Mount, "", [digest(path.as_bytes()), mount]);
             let mounted = access.operate(operation, |volume, call| {
@@ -461,11 +475,13 @@ impl Storage for Port {
 
     fn peek<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<Option<Vec<Entry>>>> {
         Box::pin(async move {
-            let mut world = self.world.lock();
-            let found = world.found_at(self.node, path);
+            let access = Access::at(self, path);
+            access.until_it_answers().await;
+
+            let world = self.world.lock();
             let volume = world.nodes[self.node]
                 .volumes
-                .get(&found)
+                .get(&access.disk)
                 .filter(|volume| volume.created);
             volume.map(|volume| volume.list("")).transpose()
         })
@@ -711,12 +727,20 @@ impl Disk for SimDisk {
 
     fn space<'a>(&'a self) -> BoxFuture<'a, io::Result<Space>> {
         Box::pin(async move {
+            self.access.until_it_answers().await;
             let mut state = self.access.port.world.lock();
             let space = state.volume(&self.access)?.space();
             state.note(self.access.port.node, "disk-free", &[space.free], || {
                 space.free.to_string()
             });
             Ok(space)
+        })
+    }
+
+    fn file_system<'a>(&'a self) -> BoxFuture<'a, Option<&'static str>> {
+        Box::pin(async move {
+            self.access.until_it_answers().await;
+            None
         })
     }
 
@@ -1032,6 +1056,7 @@ impl File for SimFile {
 
     fn len<'a>(&'a self) -> BoxFuture<'a, io::Result<u64>> {
         Box::pin(async move {
+            self.access.until_it_answers().await;
             let mut state = self.access.port.world.lock();
             let volume = state.volume(&self.access)?;
             if volume.is_failure_due() {
@@ -1043,6 +1068,20 @@ impl File for SimFile {
                 format!("{} {len}", self.path)
             });
             Ok(len)
+        })
+    }
+
+    fn modified<'a>(&'a self) -> BoxFuture<'a, io::Result<Option<Timestamp>>> {
+        Box::pin(async move {
+            self.access.until_it_answers().await;
+            Ok(None)
+        })
+    }
+
+    fn set_modified<'a>(&'a self, _: Timestamp) -> BoxFuture<'a, io::Result<()>> {
+        Box::pin(async move {
+            self.access.until_it_answers().await;
+            Ok(())
         })
     }
 

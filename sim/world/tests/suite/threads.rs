@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use milena_runtime::{BoxFuture, Lane, Open, select};
+use milena_types::Timestamp;
 use milena_world::run;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -21,6 +22,34 @@ fn a_stalled_disk_blocks_the_thread_that_makes_the_call_in_the_host() {
     assert_eq!(who_runs(Call::WriteOnLane), ["caller", "data", "control"]);
     assert_eq!(who_runs(Call::WriteOnOwnThread), ["data", "control"]);
     assert_eq!(who_runs(Call::SendFile), ["control"]);
+}
+
+#[test]
+fn a_stalled_disk_does_not_even_answer_questions() {
+    let result = run(0, SECOND * 60, |world| async move {
+        let node = world.node("a");
+        node.let_calls_block();
+        node.boot_idle();
+        let runtime = node.runtime().unwrap();
+        let disk = runtime.storage.mount("d").await.unwrap();
+        let file = disk.open("f", Open::New).await.unwrap();
+
+        let calls: [BoxFuture<bool>; 6] = [
+            Box::pin(async { runtime.storage.peek("d").await.is_ok() }),
+            Box::pin(async { disk.space().await.is_ok() }),
+            Box::pin(async { disk.file_system().await.is_none() }),
+            Box::pin(async { file.len().await.is_ok() }),
+            Box::pin(async { file.modified().await.is_ok() }),
+            Box::pin(async { file.set_modified(Timestamp(0)).await.is_ok() }),
+        ];
+        for (index, mut call) in calls.into_iter().enumerate() {
+            node.disk("d").stall();
+            assert!(runtime.timeout(SECOND, &mut call).await.is_err(), "{index}");
+            node.disk("d").unstall();
+            assert!(call.await, "{index}");
+        }
+    });
+    result.expect();
 }
 
 /// Who goes on while `call` waits for a stalled disk: the calling task, and each lane.
