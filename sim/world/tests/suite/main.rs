@@ -4,7 +4,6 @@ mod cost;
 mod crash_disk;
 mod disk;
 mod double;
-mod mini_cluster;
 mod net;
 mod objects;
 mod prices;

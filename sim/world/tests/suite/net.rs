@@ -2,15 +2,13 @@
 //! changes.
 
 use std::collections::BTreeSet;
-use std::io::ErrorKind;
-use std::sync::{Arc, Mutex};
+use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use milena_runtime::io::{AsyncReadExt, AsyncWriteExt};
-use milena_runtime::{Connection, Lane, Open, Runtime};
-use milena_world::{Node, Ratio, Start, WINDOW, World, run, start};
+use milena_runtime::{Connection, Lane, Open, Runtime, select};
+use milena_world::{NetStats, Node, Ratio, Start, WINDOW, World, run, start};
 
-const LIMIT: Duration = Duration::from_secs(10_000);
 const SECOND: Duration = Duration::from_secs(1);
 
 /// A server that accepts connections and never reads.
@@ -31,16 +29,11 @@ fn echo() -> Start {
     start(|runtime: Runtime| async move {
         let mut listener = runtime.network.listen("", 1).await.unwrap();
         loop {
-            let Connection {
-                mut read,
-                mut write,
-                ..
-            } = listener.accept().await.unwrap();
-
+            let mut connection = listener.accept().await.unwrap();
             runtime.spawn(Lane::Data, "echo", async move {
                 let mut buffer = [0; 1000];
-                while let Ok(len @ 1..) = read.read(&mut buffer).await {
-                    if write.write_all(&buffer[..len]).await.is_err() {
+                while let Ok(len @ 1..) = connection.read.read(&mut buffer).await {
+                    if connection.write.write_all(&buffer[..len]).await.is_err() {
                         break;
                     }
                 }
@@ -49,184 +42,185 @@ fn echo() -> Start {
     })
 }
 
-fn pair(world: &World, server: Start) -> (Node, Node) {
-    let srv = world.node("srv");
-    let cl = world.node("cl");
-    srv.boot(server);
-    cl.boot_idle();
-    (srv, cl)
+/// A server at `srv:1`, and its client.
+struct Rig {
+    world: World,
+    server: Node,
+    client: Node,
+    /// The runtime of the client.
+    runtime: Runtime,
+}
+
+impl Rig {
+    async fn connect(&self) -> Connection {
+        self.runtime.network.connect("srv", 1).await.unwrap()
+    }
+
+    async fn refusal(&self, host: &str, port: u16) -> ErrorKind {
+        kind(self.runtime.network.connect(host, port).await)
+    }
+
+    /// The next byte of `connection`; `None` if nothing happens for so many `seconds`.
+    async fn next_byte(
+        &self,
+        connection: &mut Connection,
+        seconds: u32,
+    ) -> Option<Result<u8, ErrorKind>> {
+        let reading = connection.read.read_u8();
+        let read = self.runtime.timeout(SECOND * seconds, reading).await.ok()?;
+        Some(read.map_err(|error| error.kind()))
+    }
+
+    /// Both ends of a connection to a port that the test serves itself.
+    async fn both_ends(&self) -> (Connection, Connection) {
+        let network = self.server.runtime().unwrap().network;
+        let mut listener = network.listen("", 2).await.unwrap();
+        let ours = self.runtime.network.connect("srv", 2).await.unwrap();
+        (ours, listener.accept().await.unwrap())
+    }
+
+    fn block_replies(&self, is_blocked: bool) {
+        let (server, client) = (&self.server, &self.client);
+        self.world
+            .link(server, client, |link| link.blocked = is_blocked);
+    }
+}
+
+fn simulate<T: Send + 'static>(
+    seed: u64,
+    server_start: Start,
+    test: impl AsyncFnOnce(Rig) -> T + Send + 'static,
+) -> (T, NetStats) {
+    let result = run(seed, SECOND * 10_000, async |world| {
+        let server = world.node("srv");
+        let client = world.node("cl");
+        server.boot(server_start);
+        client.boot_idle();
+        world.sleep(SECOND).await;
+
+        let rig = Rig {
+            runtime: client.runtime().unwrap(),
+            world,
+            server,
+            client,
+        };
+        test(rig).await
+    });
+    let stats = result.net.clone();
+    (result.expect(), stats)
+}
+
+fn kind<T>(result: io::Result<T>) -> ErrorKind {
+    result.err().expect("the call fails").kind()
 }
 
 #[test]
 fn bytes_arrive_in_order_over_a_bad_link() {
     for seed in 0..5 {
-        let result = run(seed, LIMIT, |world| async move {
-            let (srv, cl) = pair(&world, echo());
-            world.link(&cl, &srv, |link| {
+        let ((), stats) = simulate(seed, echo(), async |rig| {
+            let (server, client) = (&rig.server, &rig.client);
+            rig.world.link(client, server, |link| {
                 link.loss = Ratio::percent(20);
                 link.bandwidth = Some(1_000_000);
             });
-            world.link(&srv, &cl, |link| link.loss = Ratio::percent(20));
+            rig.world
+                .link(server, client, |link| link.loss = Ratio::percent(20));
 
-            let data: Vec<u8> = (0..200_000_u32)
-                .map(|number| (number % 251) as u8)
-                .collect();
+            let data = Vec::from_iter((0..200_000_u32).map(|number| (number % 251) as u8));
             let sent = data.clone();
-            let received = cl.run(|runtime| async move {
-                runtime.sleep(SECOND).await;
-                let Connection {
-                    mut read,
-                    mut write,
-                    ..
-                } = runtime.network.connect("srv", 1).await.unwrap();
-                runtime.spawn(Lane::Data, "send", async move {
-                    write.write_all(&sent).await.unwrap()
-                });
-
-                let mut received = vec![0; 200_000];
-                read.read_exact(&mut received).await.unwrap();
-                received
+            let mut connection = rig.connect().await;
+            client.spawn("send", async move {
+                connection.write.write_all(&sent).await.unwrap()
             });
-            assert!(received.await.unwrap() == data);
+
+            let mut received = vec![0; 200_000];
+            connection.read.read_exact(&mut received).await.unwrap();
+            assert!(received == data);
         });
-        assert!(result.net.lost_segments > 0 && result.net.segments > 5);
-        result.expect();
+        assert!(stats.lost_segments > 0 && stats.segments > 5);
     }
 }
 
 #[test]
 fn a_writer_waits_for_a_full_window() {
-    let result = run(1, LIMIT, |world| async move {
-        let (_srv, cl) = pair(&world, holder());
-        cl.run(|runtime| async move {
-            runtime.sleep(SECOND).await;
-            let mut connection = runtime.network.connect("srv", 1).await.unwrap();
-            let mut written = 0;
-            let fill = async {
-                loop {
-                    written += connection.write.write(&[0; 1000]).await.unwrap();
-                }
-            };
-            assert!(runtime.timeout(SECOND * 10, fill).await.is_err());
-            assert_eq!(written, WINDOW as usize);
-        })
-        .await
-        .unwrap();
+    let ((), stats) = simulate(1, holder(), async |rig| {
+        let mut connection = rig.connect().await;
+        let mut written = 0;
+        let fill = async {
+            loop {
+                written += connection.write.write(&[0; 1000]).await.unwrap();
+            }
+        };
+        assert!(rig.runtime.timeout(SECOND * 10, fill).await.is_err());
+        assert_eq!(written, WINDOW as usize);
     });
-    assert!(result.net.window_full > 0);
-    result.expect();
+    assert!(stats.window_full > 0);
 }
 
 #[test]
 fn connects_may_fail_and_a_port_has_one_listener() {
-    let result = run(1, LIMIT, |world| async move {
-        let (srv, cl) = pair(&world, holder());
-        world.alias("broker.example", &srv);
+    let ((), stats) = simulate(1, holder(), async |rig| {
+        let network = &rig.runtime.network;
+        let server = &rig.server;
+        assert_eq!(rig.refusal("srv", 2).await, ErrorKind::ConnectionRefused);
+        assert_eq!(rig.refusal("unknown", 1).await, ErrorKind::Other);
 
-        let again = (world.clone(), srv.clone(), cl.clone());
-        cl.run(|runtime| async move {
-            runtime.sleep(SECOND).await;
-            let fails = async |host: &str, port| {
-                runtime
-                    .network
-                    .connect(host, port)
-                    .await
-                    .err()
-                    .unwrap()
-                    .kind()
-            };
-            assert_eq!(fails("srv", 2).await, ErrorKind::ConnectionRefused);
-            assert_eq!(fails("unknown", 1).await, ErrorKind::Other);
+        rig.world.alias("broker.example", server);
+        let connection = network.connect("broker.example", 1).await.unwrap();
+        assert_eq!(connection.peer.port(), 1);
+        let by_address = connection.peer.ip().to_string();
+        network.connect(&by_address, 1).await.unwrap();
 
-            let connection = runtime.network.connect("broker.example", 1).await.unwrap();
-            assert_eq!(connection.peer.port(), 1);
-            let by_address = connection.peer.ip().to_string();
-            runtime.network.connect(&by_address, 1).await.unwrap();
+        let first = network.listen("localhost", 0).await.unwrap();
+        let port = first.local_addr().port();
+        assert_eq!(kind(network.listen("", port).await), ErrorKind::AddrInUse);
+        drop(first);
+        network.listen("cl", port).await.unwrap();
+        let elsewhere = network.listen("srv", 5).await;
+        assert_eq!(kind(elsewhere), ErrorKind::AddrNotAvailable);
 
-            let first = runtime.network.listen("localhost", 0).await.unwrap();
-            let port = first.local_addr().port();
-            assert_eq!(
-                runtime.network.listen("", port).await.err().unwrap().kind(),
-                ErrorKind::AddrInUse
-            );
-            drop(first);
-            runtime.network.listen("cl", port).await.unwrap();
-            assert_eq!(
-                runtime.network.listen("srv", 5).await.err().unwrap().kind(),
-                ErrorKind::AddrNotAvailable
-            );
+        server.set_accept(|faults| faults.refuse = Ratio::ONE);
+        assert_eq!(rig.refusal("srv", 1).await, ErrorKind::ConnectionRefused);
+        server.set_accept(|faults| faults.refuse = Ratio::ZERO);
 
-            let (world, srv, cl) = again;
-            srv.set_accept(|faults| faults.refuse = Ratio::ONE);
-            assert_eq!(fails("srv", 1).await, ErrorKind::ConnectionRefused);
-            srv.set_accept(|faults| faults.refuse = Ratio::ZERO);
-            world.link(&srv, &cl, |link| link.blocked = true);
-            assert_eq!(
-                fails("srv", 1).await,
-                ErrorKind::TimedOut,
-                "the answer is lost"
-            );
-            world.heal_all();
-            srv.power_loss();
-            assert_eq!(fails("srv", 1).await, ErrorKind::TimedOut);
-            srv.restart();
-            runtime.sleep(SECOND).await;
-            runtime.network.connect("srv", 1).await.unwrap();
-            srv.kill();
-            assert_eq!(
-                fails("srv", 1).await,
-                ErrorKind::ConnectionRefused,
-                "its kernel lives"
-            );
-        })
-        .await
-        .unwrap();
+        // The answer is lost.
+        rig.block_replies(true);
+        assert_eq!(rig.refusal("srv", 1).await, ErrorKind::TimedOut);
+        rig.world.heal_all();
+        server.power_loss();
+        assert_eq!(rig.refusal("srv", 1).await, ErrorKind::TimedOut);
+        server.restart();
+        rig.world.sleep(SECOND).await;
+        rig.connect().await;
+
+        // Its kernel lives.
+        server.kill();
+        assert_eq!(rig.refusal("srv", 1).await, ErrorKind::ConnectionRefused);
     });
-    assert_eq!(result.net.connect_timeouts, 2);
-    result.expect();
+    assert_eq!(stats.connect_timeouts, 2);
 }
 
 /// What a reader on the client sees if `end` happens to the server.
-fn seen_after(end: fn(&Node), unread: bool) -> Option<Result<usize, ErrorKind>> {
-    run(3, LIMIT, move |world| async move {
-        let (srv, cl) = pair(&world, holder());
-        let seen = Arc::new(Mutex::new(None));
-        let place = Arc::new(Mutex::new(None));
-        let again = seen.clone();
-        let slot = place.clone();
-        cl.run(|runtime| async move {
-            runtime.sleep(SECOND).await;
-            let mut connection = runtime.network.connect("srv", 1).await.unwrap();
-            if unread {
-                connection.write.write_all(&[1; 100]).await.unwrap();
-            }
+fn seen_after(end: fn(&Node), unread: bool) -> Option<Result<u8, ErrorKind>> {
+    let (seen, _) = simulate(3, holder(), async move |rig| {
+        let mut connection = rig.connect().await;
+        if unread {
+            connection.write.write_all(&[1; 100]).await.unwrap();
+        }
+        rig.world.sleep(SECOND).await;
 
-            runtime.sleep(SECOND).await;
-            let Connection {
-                mut read, write, ..
-            } = connection;
-            *slot.lock().unwrap() = Some(write);
-            runtime.spawn(Lane::Data, "read", async move {
-                let got = read.read(&mut [0; 10]).await.map_err(|error| error.kind());
-                *again.lock().unwrap() = Some(got);
-            });
-        })
-        .await
-        .unwrap();
-
-        end(&srv);
-        world.sleep(SECOND * 60).await;
-        let seen = seen.lock().unwrap();
-        *seen
-    })
-    .expect()
+        let server = rig.server.clone();
+        rig.client.spawn("fault", async move { end(&server) });
+        rig.next_byte(&mut connection, 60).await
+    });
+    seen
 }
 
 #[test]
 fn a_killed_process_closes_its_connections_but_a_machine_without_power_does_not() {
     assert_eq!(
         seen_after(Node::kill, false),
-        Some(Ok(0)),
+        Some(Err(ErrorKind::UnexpectedEof)),
         "the kernel sends a FIN"
     );
     assert_eq!(
@@ -251,323 +245,152 @@ fn a_killed_process_closes_its_connections_but_a_machine_without_power_does_not(
 
 #[test]
 fn a_half_open_connection_is_reset_once_the_machine_is_back_and_something_is_sent() {
-    let result = run(4, LIMIT, |world| async move {
-        let (srv, cl) = pair(&world, holder());
-        let again = srv.clone();
-        let other = world.clone();
-        cl.run(|runtime| async move {
-            runtime.sleep(SECOND).await;
-            let mut connection = runtime.network.connect("srv", 1).await.unwrap();
-            again.power_loss();
-            connection
-                .write
-                .write_all(&[1])
-                .await
-                .expect("the link has no fault yet");
-            other.sleep(SECOND * 60).await;
+    let ((), stats) = simulate(4, holder(), async |rig| {
+        let mut connection = rig.connect().await;
+        rig.server.power_loss();
+        let written = connection.write.write_u8(1).await;
+        written.expect("the link has no fault yet");
+        let read = rig.next_byte(&mut connection, 61).await;
+        assert_eq!(read, None, "silence while it is down");
 
-            assert!(
-                runtime
-                    .timeout(SECOND, connection.read.read_u8())
-                    .await
-                    .is_err(),
-                "silence while it is down"
-            );
-
-            again.restart();
-            let error = runtime
-                .timeout(SECOND * 60, connection.read.read_u8())
-                .await
-                .unwrap()
-                .unwrap_err();
-            assert_eq!(error.kind(), ErrorKind::ConnectionReset);
-            assert_eq!(
-                connection.write.write_u8(1).await.unwrap_err().kind(),
-                ErrorKind::ConnectionReset
-            );
-        })
-        .await
-        .unwrap();
+        rig.server.restart();
+        let reset = ErrorKind::ConnectionReset;
+        assert_eq!(rig.next_byte(&mut connection, 60).await, Some(Err(reset)));
+        assert_eq!(kind(connection.write.write_u8(1).await), reset);
     });
-    assert_eq!((result.net.half_open, result.net.resets), (1, 1));
-    result.expect();
+    assert_eq!((stats.half_open, stats.resets), (1, 1));
 }
 
 #[test]
 fn a_one_way_partition_blocks_one_direction_and_senders_give_up_eventually() {
-    let result = run(1, LIMIT, |world| async move {
-        let (srv, cl) = pair(&world, echo());
-        let again = (world.clone(), srv.clone(), cl.clone());
-        cl.run(|runtime| async move {
-            let (world, srv, cl) = again;
-            runtime.sleep(SECOND).await;
-            let mut connection = runtime.network.connect("srv", 1).await.unwrap();
-            world.link(&srv, &cl, |link| link.blocked = true);
-            connection.write.write_u8(7).await.unwrap();
-            assert!(
-                runtime
-                    .timeout(SECOND * 30, connection.read.read_u8())
-                    .await
-                    .is_err()
-            );
-            world.link(&srv, &cl, |link| link.blocked = false);
-            assert_eq!(
-                connection.read.read_u8().await.unwrap(),
-                7,
-                "held, not lost"
-            );
-            world.partition(&[srv], &[cl]);
-            connection.write.write_u8(8).await.unwrap();
-            assert_eq!(
-                connection.read.read_u8().await.unwrap_err().kind(),
-                ErrorKind::TimedOut
-            );
-        })
-        .await
-        .unwrap();
+    let ((), stats) = simulate(1, echo(), async |rig| {
+        let mut connection = rig.connect().await;
+        rig.block_replies(true);
+        connection.write.write_u8(7).await.unwrap();
+        assert_eq!(rig.next_byte(&mut connection, 30).await, None);
+        rig.block_replies(false);
+        let byte = connection.read.read_u8().await.unwrap();
+        assert_eq!(byte, 7, "held, not lost");
+
+        rig.world.partition(&[rig.server], &[rig.client]);
+        connection.write.write_u8(8).await.unwrap();
+        assert_eq!(kind(connection.read.read_u8().await), ErrorKind::TimedOut);
     });
-    assert!(result.net.held_segments > 0 && result.net.gave_up == 1);
-    result.expect();
+    assert!(stats.held_segments > 0 && stats.gave_up == 1);
 }
 
 #[test]
 fn resets_aborts_and_shutdowns_have_different_errors() {
-    run(1, LIMIT, |world| async move {
-        let (srv, cl) = pair(&world, echo());
-        let again = (world.clone(), srv.clone(), cl.clone());
-        cl.run(|runtime| async move {
-            let (world, srv, cl) = again;
-            runtime.sleep(SECOND).await;
-            let mut one = runtime.network.connect("srv", 1).await.unwrap();
-            assert_eq!(world.reset_connections(&srv, &cl), 1);
-            assert_eq!(
-                one.read.read_u8().await.unwrap_err().kind(),
-                ErrorKind::ConnectionReset
-            );
-            drop(one);
+    simulate(1, echo(), async |rig| {
+        let mut one = rig.connect().await;
+        assert_eq!(rig.world.reset_connections(&rig.server, &rig.client), 1);
+        assert_eq!(kind(one.read.read_u8().await), ErrorKind::ConnectionReset);
+        drop(one);
 
-            let mut two = runtime.network.connect("srv", 1).await.unwrap();
-            two.write.write_all(b"last words").await.unwrap();
-            two.write.shutdown().await.unwrap();
-            let mut answer = Vec::new();
-            two.read.read_to_end(&mut answer).await.unwrap();
-            assert_eq!(
-                answer, b"last words",
-                "what was sent before the end arrives"
-            );
-            assert_eq!(
-                two.write.write_u8(1).await.unwrap_err().kind(),
-                ErrorKind::BrokenPipe
-            );
+        let mut two = rig.connect().await;
+        two.write.write_all(b"last words").await.unwrap();
+        two.write.shutdown().await.unwrap();
+        let mut answer = Vec::new();
+        two.read.read_to_end(&mut answer).await.unwrap();
+        assert_eq!(
+            answer, b"last words",
+            "what was sent before the end arrives"
+        );
+        assert_eq!(kind(two.write.write_u8(1).await), ErrorKind::BrokenPipe);
 
-            let mut three = runtime.network.connect("srv", 1).await.unwrap();
-            three.write.abort();
-            assert_eq!(
-                three.read.read_u8().await.unwrap_err().kind(),
-                ErrorKind::ConnectionReset
-            );
-        })
-        .await
-        .unwrap();
-    })
-    .expect();
+        let mut three = rig.connect().await;
+        three.write.abort();
+        assert_eq!(kind(three.read.read_u8().await), ErrorKind::ConnectionReset);
+    });
 }
 
 #[test]
 fn accepts_may_be_slow_or_fail_and_a_full_backlog_does_not_answer() {
-    let result = run(1, LIMIT, |world| async move {
-        let (srv, cl) = pair(&world, holder());
-        srv.set_accept(|faults| {
+    let ((), stats) = simulate(1, holder(), async |rig| {
+        rig.server.set_accept(|faults| {
             faults.accept_delay_ns = (5_000_000_000, 5_000_000_000);
             faults.accept_error = Ratio::percent(50);
             faults.backlog = 2;
         });
 
-        let again = srv.clone();
-        cl.run(|runtime| async move {
-            runtime.sleep(SECOND).await;
-            again.pause();
-            let _one = runtime
-                .network
-                .connect("srv", 1)
-                .await
-                .expect("a kernel answers for a paused process");
-            let _two = runtime.network.connect("srv", 1).await.unwrap();
+        // A kernel answers for a paused process.
+        rig.server.pause();
+        let _waiting = [rig.connect().await, rig.connect().await];
+        assert_eq!(rig.refusal("srv", 1).await, ErrorKind::TimedOut);
 
-            assert_eq!(
-                runtime
-                    .network
-                    .connect("srv", 1)
-                    .await
-                    .err()
-                    .unwrap()
-                    .kind(),
-                ErrorKind::TimedOut
-            );
-
-            again.resume();
-            runtime.sleep(SECOND * 6).await;
-            runtime.network.connect("srv", 1).await.unwrap();
-            runtime.sleep(SECOND * 60).await;
-        })
-        .await
-        .unwrap();
+        rig.server.resume();
+        rig.world.sleep(SECOND * 6).await;
+        rig.connect().await;
+        rig.world.sleep(SECOND * 60).await;
     });
-    assert!(result.net.accept_errors > 0);
-    result.expect();
+    assert!(stats.accept_errors > 0);
 }
 
 #[test]
 fn other_tasks_run_between_the_pieces_of_a_sent_file() {
-    let result = run(1, LIMIT, |world| async move {
-        let srv = world.node("srv");
-        let cl = world.node("cl");
-        srv.disk("d").write_durable("f", &[6; 100_000]);
+    let ((), stats) = simulate(1, holder(), async |rig| {
+        rig.client.disk("d").write_durable("f", &[6; 100_000]);
+        let disk = rig.runtime.storage.mount("d").await.unwrap();
+        let file = disk.open("f", Open::Write).await.unwrap();
+        let (ours, mut theirs) = rig.both_ends().await;
 
-        srv.boot(start(|runtime: Runtime| async move {
-            let disk = runtime.storage.mount("d").await.unwrap();
-            let file = disk.open("f", Open::Write).await.unwrap();
-            let mut listener = runtime.network.listen("", 1).await.unwrap();
-            let mut connection = listener.accept().await.unwrap();
-            connection
-                .write
-                .send_file(&*file, 100, 99_900)
-                .await
-                .unwrap();
+        rig.client.spawn("send", async move {
+            let mut ours = ours;
+            ours.write.send_file(&*file, 100, 99_900).await.unwrap();
+            let beyond = ours.write.send_file(&*file, 99_999, 2).await;
+            assert_eq!(kind(beyond), ErrorKind::UnexpectedEof);
+        });
 
-            let error = connection
-                .write
-                .send_file(&*file, 99_999, 2)
-                .await
-                .unwrap_err();
-            assert_eq!(error.kind(), ErrorKind::UnexpectedEof);
-        }));
-
-        cl.boot_idle();
-        cl.run(|runtime| async move {
-            runtime.sleep(SECOND).await;
-            let mut connection = runtime.network.connect("srv", 1).await.unwrap();
-            let mut received = Vec::new();
-            connection.read.read_to_end(&mut received).await.unwrap();
-            assert!(received == [6; 99_901]);
-        })
-        .await
-        .unwrap();
+        let mut received = Vec::new();
+        theirs.read.read_to_end(&mut received).await.unwrap();
+        assert!(received == [6; 99_901]);
     });
-    assert_eq!(result.net.file_bytes, 99_901);
-    assert!(result.net.segments >= 7);
-    result.expect();
+    assert_eq!(stats.file_bytes, 99_901);
+    assert!(stats.segments >= 7);
 }
 
 #[test]
 fn connections_may_overtake_each_other() {
-    let firsts: BTreeSet<u8> = (0..20)
-        .map(|seed| {
-            run(seed, LIMIT, |world| async move {
-                let a = world.node("a");
-                let b = world.node("b");
-                let first = Arc::new(Mutex::new(Vec::new()));
-                let place = Arc::new(Mutex::new(()));
-                drop(place);
-
-                let slot = first.clone();
-                a.boot(start(move |runtime: Runtime| {
-                    let slot = slot.clone();
-                    async move {
-                        let mut listener = runtime.network.listen("", 1).await.unwrap();
-                        loop {
-                            let mut connection = listener.accept().await.unwrap();
-                            let slot = slot.clone();
-                            runtime.spawn(Lane::Data, "read", async move {
-                                let byte = connection.read.read_u8().await.unwrap();
-                                slot.lock().unwrap().push(byte);
-                                std::future::pending::<()>().await;
-                            });
-                        }
-                    }
-                }));
-
-                b.boot_idle();
-                b.run(|runtime| async move {
-                    runtime.sleep(SECOND).await;
-                    let mut one = runtime.network.connect("a", 1).await.unwrap();
-                    let mut two = runtime.network.connect("a", 1).await.unwrap();
-                    one.write.write_u8(1).await.unwrap();
-                    two.write.write_u8(2).await.unwrap();
-                    runtime.sleep(SECOND).await;
-                })
-                .await
-                .unwrap();
-
-                let first = first.lock().unwrap();
-                first[0]
-            })
-            .expect()
-        })
-        .collect();
-    assert_eq!(firsts, BTreeSet::from([1, 2]));
+    let first_to_arrive = async |rig: Rig| {
+        let (mut one, mut one_at_server) = rig.both_ends().await;
+        let (mut two, mut two_at_server) = rig.both_ends().await;
+        one.write.write_u8(1).await.unwrap();
+        two.write.write_u8(2).await.unwrap();
+        select! {
+            byte = one_at_server.read.read_u8() => byte.unwrap(),
+            byte = two_at_server.read.read_u8() => byte.unwrap(),
+        }
+    };
+    let firsts = (0..20).map(|seed| simulate(seed, holder(), first_to_arrive).0);
+    assert_eq!(BTreeSet::from_iter(firsts), BTreeSet::from([1, 2]));
 }
 
 #[test]
 fn a_reader_notices_that_the_other_end_was_dropped() {
-    let result = run(1, LIMIT, |world| async move {
-        let ended = Arc::new(Mutex::new(None));
-        let reported = ended.clone();
-        let seen = world.clone();
-        let (_, cl) = pair(
-            &world,
-            start(move |runtime: Runtime| {
-                let reported = reported.clone();
-                let seen = seen.clone();
-                async move {
-                    let mut listener = runtime.network.listen("", 1).await.unwrap();
-                    let mut connection = listener.accept().await.unwrap();
-                    let read = connection.read.read(&mut [0; 10]).await;
-                    *reported.lock().unwrap() = Some((read.unwrap(), seen.now()));
-                    std::future::pending().await
-                }
-            }),
-        );
+    simulate(1, holder(), async |rig| {
+        let (ours, mut theirs) = rig.both_ends().await;
+        let dropped_at = rig.world.now();
+        rig.client.spawn("drop", async move { drop(ours) });
 
-        let dropped = cl.run(|runtime| async move {
-            let connection = runtime.network.connect("srv", 1).await.unwrap();
-            runtime.sleep(SECOND).await;
-            drop(connection);
-        });
-        dropped.await;
-        world.sleep(SECOND).await;
-
-        let (read, at) = ended.lock().unwrap().expect("it has ended");
-        assert_eq!(read, 0);
-        assert!(at < SECOND + SECOND / 2, "{at:?}");
+        assert_eq!(theirs.read.read(&mut [0; 10]).await.unwrap(), 0);
+        assert!(rig.world.now() < dropped_at + SECOND / 2);
     });
-    result.expect();
 }
 
 #[test]
 fn a_delayed_connection_does_not_delay_others() {
-    let result = run(1, LIMIT, |world| async move {
-        let (srv, cl) = pair(&world, echo());
-        let held = world.clone();
-        let now = world.clone();
-        let from = cl.clone();
-        let times = cl.run(|runtime| async move {
-            let mut one = runtime.network.connect("srv", 1).await.unwrap();
-            assert!(held.hold_connection(&from, &srv, 0, now.now() + SECOND * 5));
-            let mut other = runtime.network.connect("srv", 1).await.unwrap();
-            let mut times = Vec::new();
-            one.write.write_all(b"1").await.unwrap();
-            other.write.write_all(b"2").await.unwrap();
+    simulate(1, echo(), async |rig| {
+        let world = &rig.world;
+        let mut one = rig.connect().await;
+        let until = world.now() + SECOND * 5;
+        assert!(world.hold_connection(&rig.client, &rig.server, 0, until));
+        let mut other = rig.connect().await;
+        one.write.write_u8(1).await.unwrap();
+        other.write.write_u8(2).await.unwrap();
 
-            for connection in [&mut other, &mut one] {
-                connection.read.read_exact(&mut [0; 1]).await.unwrap();
-                times.push(now.now());
-            }
-            times
-        });
-        let times = times.await.unwrap();
-        assert!(times[0] < SECOND && times[1] > SECOND * 5, "{times:?}");
-        assert!(!world.hold_connection(&world.node("srv"), &world.node("none"), 0, SECOND));
+        assert_eq!(rig.next_byte(&mut other, 1).await, Some(Ok(2)));
+        one.read.read_u8().await.unwrap();
+        assert!(world.now() > until);
+        assert!(!world.hold_connection(&rig.server, &world.node("none"), 0, SECOND));
     });
-    result.expect();
 }

@@ -168,11 +168,7 @@ fn aborted_tasks_end_and_joins_report_it() {
         waiting.abort();
         assert!(!waiting.join().await);
         assert!(node.spawn("ending", async {}).join().await);
-        assert_eq!(
-            node.run(|runtime| async move { runtime.blocking(|| 6 * 7).await })
-                .await,
-            Some(42)
-        );
+        assert_eq!(node.runtime().unwrap().blocking(|| 6 * 7).await, 42);
     })
     .expect();
 }
@@ -305,6 +301,19 @@ fn shared_state_is_interleaved_by_the_seed() {
         race,
     );
     assert_eq!(plain.expect(), 20);
+}
+
+#[test]
+fn seeds_differ_and_recording_changes_nothing() {
+    let plain = run(7, LIMIT, race);
+    assert_ne!(plain.hash, run(8, LIMIT, race).hash);
+
+    let record = || run_with(Options::new(7, LIMIT).recorded(), race);
+    let recorded = record();
+    assert_eq!((plain.hash, plain.polls), (recorded.hash, recorded.polls));
+    assert_eq!(recorded.trace.len() as u64, plain.events);
+    assert_eq!(recorded.trace.last().unwrap().hash, recorded.hash);
+    assert_eq!(recorded.trace, record().trace);
 }
 
 #[test]
