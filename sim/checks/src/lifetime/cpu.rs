@@ -18,15 +18,13 @@ pub(super) struct Timing {
 }
 
 impl Timing {
-    /// Keeps the less of two samples, since noise and periodic work only add time.
+    /// Keeps the less of two samples, since noise only adds time. A task that is missing from one
+    /// of them does not work for the step.
     pub(super) fn keep_least(&mut self, other: &Timing) {
+        self.tasks.retain(|task, _| other.tasks.contains_key(task));
         for (task, time) in &mut self.tasks {
-            *time = other.time_of(task).min(*time);
+            *time = other.tasks[task].min(*time);
         }
-    }
-
-    fn time_of(&self, task: &str) -> Duration {
-        self.tasks.get(task).copied().unwrap_or_default()
     }
 }
 
@@ -39,8 +37,8 @@ pub(super) fn compare(young: &[Timing], old: &[Timing]) -> Result<(), String> {
 
     for (young, old) in young.iter().zip(old) {
         let growth = old.response_bytes as f64 / young.response_bytes.max(1) as f64;
-        for (task, &after) in &old.tasks {
-            let before = young.time_of(task);
+        for (task, &before) in &young.tasks {
+            let after = old.tasks.get(task).copied().unwrap_or_default();
             if after > before.mul_f64(growth.max(1.0)) * TOLERANCE + noise {
                 return Err(format!(
                     "{} costs the task `{task}` {} µs of real CPU time, and {} after the history",
@@ -83,5 +81,15 @@ mod tests {
         let mut old = timing(9_000, 8);
         old.keep_least(&timing(100, 8));
         assert_eq!(compare(&[timing(100, 8)], &[old]), Ok(()));
+    }
+
+    #[test]
+    fn a_task_that_ran_by_chance_does_not_count() {
+        let mut young = timing(100, 8);
+        let mut old = timing(100, 8);
+        young.tasks.insert("periodic", Duration::from_micros(1));
+        young.keep_least(&old);
+        old.tasks.insert("periodic", Duration::from_secs(1));
+        assert_eq!(compare(&[young], &[old]), Ok(()));
     }
 }

@@ -1,5 +1,6 @@
 //! Plays a history at two sizes, and compares what the nodes spend and hold after each.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_world::Salt;
@@ -103,24 +104,27 @@ pub(super) async fn check(
 }
 
 /// The steps take turns, so that a busy moment of the machine does not spoil all samples of one.
+/// Their order changes, or else the work that one step puts off would always fall into the same other.
 async fn time_steps(nodes: &Nodes, users: &Users) -> Fallible<Vec<Timing>> {
     let world = &nodes.cluster.world;
-    let mut timings = Vec::<Timing>::new();
+    let mut steps = Vec::from_iter(Step::all().into_iter().enumerate());
+    let mut timings = BTreeMap::<usize, Timing>::new();
     for _ in 0..TIMED_ROUNDS {
-        for (index, step) in Step::all().into_iter().enumerate() {
+        steps.sort_by_cached_key(|_| world.random(Salt::Workload).below(u64::MAX));
+        for &(index, step) in &steps {
             let (response_bytes, tasks) = world.cpu_times(perform(nodes, users, step)).await;
             let timing = Timing {
                 step: step.to_string(),
                 response_bytes: response_bytes?,
                 tasks,
             };
-            match timings.get_mut(index) {
-                Some(earlier) => earlier.keep_least(&timing),
-                None => timings.push(timing),
-            }
+            let earlier = timings.entry(index);
+            earlier
+                .and_modify(|it| it.keep_least(&timing))
+                .or_insert(timing);
         }
     }
-    Ok(timings)
+    Ok(timings.into_values().collect())
 }
 
 async fn repeat(users: &Users, history: &[Repeated], times: u64) -> Fallible {
