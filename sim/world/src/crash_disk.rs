@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use milena_runtime::{Disk, EntryKind, Open, Runtime};
+use milena_runtime::{Disk, Open, Runtime};
 
 use crate::disk::{DiskControl, without_lock};
 use crate::entropy::Ratio;
@@ -182,19 +182,8 @@ impl CrashDisk {
 
     /// The paths of all files and directories, sorted.
     pub fn paths(&self) -> Vec<String> {
-        let mut paths = Vec::new();
-        let mut prefixes = vec![String::new()];
-        while let Some(prefix) = prefixes.pop() {
-            let entries = self.volume(|volume| volume.list(&prefix));
-            for entry in entries.expect("a directory that was listed") {
-                let path = format!("{prefix}{}", entry.name);
-                if entry.kind == EntryKind::Directory {
-                    prefixes.push(format!("{path}/"));
-                }
-                paths.push(path);
-            }
-        }
-
+        let entries = self.control.entries().into_iter();
+        let mut paths = Vec::from_iter(entries.map(|entry| entry.name));
         paths.sort();
         paths
     }

@@ -9,7 +9,7 @@ use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use bytes::Bytes;
-use milena_runtime::Open;
+use milena_runtime::{Entry, EntryKind, Open};
 
 pub(crate) use seam::{SimFile, without_lock};
 
@@ -367,18 +367,20 @@ impl DiskControl {
 
     /// The paths of all files, sorted.
     pub fn files(&self) -> Vec<String> {
-        fn walk(volume: &Volume, dir: &str, found: &mut Vec<String>) {
-            for entry in volume.list(dir).unwrap_or_default() {
-                let path = if dir.is_empty() {
-                    entry.name
-                } else {
-                    format!("{dir}/{}", entry.name)
-                };
+        let mut entries = self.entries();
+        entries.retain(|entry| entry.kind != EntryKind::Directory);
+        entries.into_iter().map(|entry| entry.name).collect()
+    }
 
-                match entry.kind {
-                    milena_runtime::EntryKind::Directory => walk(volume, &path, found),
-                    _ => found.push(path),
+    /// All files and directories, each with its path as its name.
+    pub(crate) fn entries(&self) -> Vec<Entry> {
+        fn walk(volume: &Volume, prefix: &str, found: &mut Vec<Entry>) {
+            for Entry { name, kind } in volume.list(prefix).unwrap_or_default() {
+                let name = format!("{prefix}{name}");
+                if kind == EntryKind::Directory {
+                    walk(volume, &format!("{name}/"), found);
                 }
+                found.push(Entry { name, kind });
             }
         }
 

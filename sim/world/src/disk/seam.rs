@@ -874,6 +874,26 @@ impl SimFile {
         Ok(&file.cache[from..from + take])
     }
 
+    /// An operation on its length or its space. `numbers` are for the trace.
+    fn resize<'a>(
+        &'a self,
+        numbers: [u64; 2],
+        act: impl FnOnce(&mut Volume) -> io::Result<()> + Send + 'a,
+    ) -> BoxFuture<'a, io::Result<()>> {
+        let operation = Operation::new(DiskOp::SetLen, &self.path, numbers);
+        Box::pin(self.access.operate(operation, move |volume, call| {
+            if call.effects.eio {
+                volume.stats.eio_writes += 1;
+                return plain(Err(errno(EIO)));
+            }
+            if call.effects.enospc {
+                volume.stats.enospc += 1;
+                return plain(Err(errno(ENOSPC)));
+            }
+            plain(act(volume))
+        }))
+    }
+
     /// Writes all pieces, or a part of them if there is an error.
     fn write(
         &self,
@@ -1021,18 +1041,9 @@ impl File for SimFile {
     }
 
     fn reserve<'a>(&'a self, range: Range<u64>) -> BoxFuture<'a, io::Result<()>> {
-        let operation = Operation::new(DiskOp::SetLen, &self.path, [range.end, 1]);
-        Box::pin(self.access.operate(operation, move |volume, call| {
-            if call.effects.eio {
-                volume.stats.eio_writes += 1;
-                return plain(Err(errno(EIO)));
-            }
-            if call.effects.enospc {
-                volume.stats.enospc += 1;
-                return plain(Err(errno(ENOSPC)));
-            }
-            plain(volume.reserve(self.ino, range.end))
-        }))
+        self.resize([range.end, 1], move |volume| {
+            volume.reserve(self.ino, range.end)
+        })
     }
 
     fn set_len<'a>(&'a self, len: u64) -> BoxFuture<'a, io::Result<()>> {
@@ -1040,18 +1051,7 @@ impl File for SimFile {
             return Box::pin(async { Err(errno(EBADF)) });
         }
 
-        let operation = Operation::new(DiskOp::SetLen, &self.path, [len, 0]);
-        Box::pin(self.access.operate(operation, move |volume, call| {
-            if call.effects.eio {
-                volume.stats.eio_writes += 1;
-                return plain(Err(errno(EIO)));
-            }
-            if call.effects.enospc {
-                volume.stats.enospc += 1;
-                return plain(Err(errno(ENOSPC)));
-            }
-            plain(volume.set_len(self.ino, len))
-        }))
+        self.resize([len, 0], move |volume| volume.set_len(self.ino, len))
     }
 
     fn len<'a>(&'a self) -> BoxFuture<'a, io::Result<u64>> {

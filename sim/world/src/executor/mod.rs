@@ -221,6 +221,22 @@ impl Delay {
     }
 }
 
+/// The timer of a socket, whose deadline may change from one poll to the next.
+#[derive(Default)]
+pub(crate) struct Alarm(Option<Delay>);
+
+impl Alarm {
+    /// Wakes the task at `at_ns`, if there is such a time.
+    pub(crate) fn wake_at(&mut self, at_ns: Option<u64>, cx: &mut Context<'_>) {
+        let Some(at_ns) = at_ns else { return };
+        self.0.take_if(|delay| delay.at_ns != at_ns);
+        let delay = self.0.get_or_insert_with(|| Delay::until(at_ns));
+        if Pin::new(delay).poll(cx).is_ready() {
+            cx.waker().wake_by_ref();
+        }
+    }
+}
+
 impl Future for Delay {
     type Output = ();
 

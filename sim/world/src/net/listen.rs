@@ -4,7 +4,6 @@
 use std::collections::VecDeque;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
@@ -13,7 +12,7 @@ use milena_runtime::{BoxFuture, Connection, Listener, Network};
 use super::stream::connection;
 use crate::descriptor::{Descriptor, EMFILE};
 use crate::entropy::Salt;
-use crate::executor::{Delay, now_ns};
+use crate::executor::{Alarm, Delay, now_ns};
 use crate::port::Port;
 use crate::state::State;
 use crate::state::network::connection::{CLIENT, Conn, End, Pipe, SERVER};
@@ -31,7 +30,7 @@ struct SimListener {
     addr: SocketAddr,
     /// The lane that has opened it. Only that lane learns when a connection arrives.
     watcher: Thread,
-    timer: Option<(u64, Delay)>,
+    timer: Alarm,
     _descriptor: Descriptor,
 }
 
@@ -80,17 +79,7 @@ impl SimListener {
         drop(state);
 
         // A connection that is in the backlog but not visible yet needs a timer.
-        if let Some((_, at)) = front {
-            if self.timer.as_ref().is_none_or(|(set, _)| *set != at) {
-                self.timer = Some((at, Delay::until(at)));
-            }
-
-            let (_, delay) = self.timer.as_mut().expect("just set");
-            if Pin::new(delay).poll(cx).is_ready() {
-                cx.waker().wake_by_ref();
-            }
-        }
-
+        self.timer.wake_at(front.map(|(_, at)| at), cx);
         Poll::Pending
     }
 }
@@ -293,7 +282,7 @@ impl Network for Port {
                 port: self.clone(),
                 addr,
                 watcher: Thread::Lane(state.running_lane),
-                timer: None,
+                timer: Alarm::default(),
                 _descriptor: descriptor,
             }) as Box<dyn Listener>)
         })

@@ -12,7 +12,7 @@ use crate::cost::count_read;
 use crate::descriptor::Descriptor;
 use crate::disk::SimFile;
 use crate::entropy::{Ratio, Salt};
-use crate::executor::{Delay, now_ns};
+use crate::executor::{Alarm, Delay, now_ns};
 use crate::port::Port;
 use crate::state::State;
 use crate::state::network::connection::Pipe;
@@ -33,7 +33,7 @@ struct Half {
     side: usize,
     /// The lane that has opened it. Only that lane learns when bytes arrive.
     watcher: Thread,
-    timer: Option<(u64, Delay)>,
+    timer: Alarm,
     /// Both halves share it.
     _descriptor: Arc<Descriptor>,
 }
@@ -60,7 +60,7 @@ pub(super) fn connection(
         conn,
         side,
         watcher,
-        timer: None,
+        timer: Alarm::default(),
         _descriptor: descriptor.clone(),
     };
 
@@ -77,19 +77,6 @@ pub(super) fn connection(
 }
 
 impl Half {
-    /// Wakes the task at `at`.
-    fn wait_until(&mut self, at: Option<u64>, cx: &mut Context<'_>) {
-        let Some(at) = at else { return };
-        if self.timer.as_ref().is_none_or(|(set, _)| *set != at) {
-            self.timer = Some((at, Delay::until(at)));
-        }
-
-        let (_, delay) = self.timer.as_mut().expect("just set");
-        if Pin::new(delay).poll(cx).is_ready() {
-            cx.waker().wake_by_ref();
-        }
-    }
-
     /// How much may be written now. Pending while the window is full.
     fn poll_room(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
         let world = self.port.world.clone();
@@ -124,7 +111,7 @@ impl Half {
             .min();
         state.net.stats.window_full += 1;
         drop(state);
-        self.wait_until(at, cx);
+        self.timer.wake_at(at, cx);
         Poll::Pending
     }
 
@@ -244,7 +231,7 @@ impl AsyncRead for Reader {
         incoming.reader = Some(cx.waker().clone());
         let again = conn.look_again(side);
         drop(state);
-        half.wait_until(again, cx);
+        half.timer.wake_at(again, cx);
         Poll::Pending
     }
 }

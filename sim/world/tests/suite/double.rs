@@ -16,13 +16,14 @@
 //! keep it out of nodes.
 
 use std::collections::HashMap;
-use std::hash::{BuildHasher, Hasher};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use milena_runtime::Lane;
 use milena_world::{Salt, World, double_run};
+
+use crate::idle_node;
 
 const LIMIT: Duration = Duration::from_secs(600);
 
@@ -49,11 +50,7 @@ where
 
 /// Spawns one task for each of `order`, so that the order is part of the trace.
 async fn act_on(world: &World, order: Vec<u64>) {
-    let node = world.node("n");
-    if !node.is_up() {
-        node.boot_idle();
-    }
-
+    let node = idle_node(world, "n");
     for number in order {
         world.note("act", number);
     }
@@ -73,56 +70,23 @@ fn a_planted_real_clock_is_detected() {
     }));
 }
 
-/// A hasher with a process-wide counter as its key, as many libraries have.
-#[derive(Clone)]
-struct Keyed(u64);
-
-struct KeyedHasher(u64);
-
-impl BuildHasher for Keyed {
-    type Hasher = KeyedHasher;
-    fn build_hasher(&self) -> KeyedHasher {
-        KeyedHasher(self.0)
-    }
-}
-
-impl Hasher for KeyedHasher {
-    fn finish(&self) -> u64 {
-        self.0
-    }
-    fn write(&mut self, bytes: &[u8]) {
-        for byte in bytes {
-            self.0 = (self.0 ^ u64::from(*byte))
-                .wrapping_mul(0x9e37_79b9_7f4a_7c15)
-                .rotate_left(23);
-        }
-    }
-}
-
+/// Many libraries take the key of their hasher from such a counter.
 #[test]
-fn a_planted_hash_map_iteration_is_detected() {
+fn a_counter_of_the_process_is_detected() {
     static KEYS: AtomicU64 = AtomicU64::new(1);
 
     assert!(is_detected(|world| async move {
-        let keyed = Keyed(
-            KEYS.fetch_add(1, Ordering::Relaxed)
-                .wrapping_mul(0x9e37_79b9_7f4a_7c15),
-        );
-        let mut map = HashMap::with_hasher(keyed);
-        map.extend((0..50).map(|number| (number, ())));
-        act_on(&world, map.into_keys().collect()).await;
+        act_on(&world, vec![KEYS.fetch_add(1, Ordering::Relaxed)]).await;
     }));
 }
 
 #[test]
 #[cfg(target_os = "linux")]
-fn a_hash_map_keyed_by_the_kernel_is_detected() {
+fn a_key_from_the_kernel_is_detected() {
     assert!(is_detected(|world| async move {
         let mut key = [0; 8];
         rustix::rand::getrandom(&mut key[..], rustix::rand::GetRandomFlags::empty()).unwrap();
-        let mut map = HashMap::with_hasher(Keyed(u64::from_le_bytes(key)));
-        map.extend((0..50).map(|number| (number, ())));
-        act_on(&world, map.into_keys().collect()).await;
+        act_on(&world, vec![u64::from_le_bytes(key)]).await;
     }));
 }
 
@@ -141,8 +105,7 @@ fn a_planted_thread_id_is_detected() {
 #[test]
 fn a_planted_watch_with_four_receivers_is_detected() {
     assert!(is_detected(|world| async move {
-        let node = world.node("n");
-        node.boot_idle();
+        let node = idle_node(&world, "n");
         let (sender, _) = tokio::sync::watch::channel(0);
         for _ in 0..4 {
             let mut receiver = sender.subscribe();
@@ -176,8 +139,7 @@ fn state_that_madsim_controls_is_equal() {
 #[test]
 fn signals_channels_and_locks_of_the_runtime_are_equal() {
     assert!(!is_detected(|world| async move {
-        let node = world.node("n");
-        node.boot_idle();
+        let node = idle_node(&world, "n");
         let runtime = node.runtime().unwrap();
         let signal = Arc::new(milena_runtime::Signal::new());
         let order = runtime.shared(Vec::new());

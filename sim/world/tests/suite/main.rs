@@ -10,3 +10,14 @@ mod prices;
 mod stepped;
 mod threads;
 mod world;
+
+use milena_world::{Node, World};
+
+/// The node `name`, with a process that has no task yet.
+fn idle_node(world: &World, name: &str) -> Node {
+    let node = world.node(name);
+    if !node.is_up() {
+        node.boot_idle();
+    }
+    node
+}

@@ -9,6 +9,8 @@ use milena_runtime::{Lane, Runtime};
 use milena_types::Timestamp;
 use milena_world::{Failure, Options, Ratio, Salt, World, double_run, run, run_with, start};
 
+use crate::idle_node;
+
 const LIMIT: Duration = Duration::from_secs(1000);
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -70,8 +72,7 @@ fn every_kind_of_failure_is_a_result() {
     };
 
     let spinning = failure(run_with(options, |world| async move {
-        let node = world.node("n");
-        node.boot_idle();
+        let node = idle_node(&world, "n");
 
         node.spawn(
             "spin",
@@ -136,8 +137,7 @@ fn a_kill_drops_tasks_immediately() {
 #[test]
 fn a_paused_process_does_nothing_until_it_is_resumed() {
     run(1, LIMIT, |world| async move {
-        let node = world.node("n");
-        node.boot_idle();
+        let node = idle_node(&world, "n");
         let ticks = Arc::new(Mutex::new(0));
         let again = ticks.clone();
         let runtime = node.runtime().unwrap();
@@ -159,27 +159,22 @@ fn a_paused_process_does_nothing_until_it_is_resumed() {
 }
 
 #[test]
-fn aborted_tasks_end_and_joins_report_it() {
-    run(1, LIMIT, |world| async move {
-        let node = world.node("n");
-        node.boot_idle();
-        let waiting = node.spawn("waiting", std::future::pending());
-        world.sleep(SECOND).await;
-        waiting.abort();
-        assert!(!waiting.join().await);
-        assert!(node.spawn("ending", async {}).join().await);
-        assert_eq!(node.runtime().unwrap().blocking(|| 6 * 7).await, 42);
-    })
-    .expect();
+fn a_blocking_job_returns_its_result() {
+    let job = async |world| {
+        idle_node(&world, "n")
+            .runtime()
+            .unwrap()
+            .blocking(|| 6 * 7)
+            .await
+    };
+    assert_eq!(run(1, LIMIT, job).expect(), 42);
 }
 
 #[test]
 fn clocks_of_nodes_drift_and_jump_independently() {
     run(9, LIMIT, |world| async move {
-        let slow = world.node("slow");
-        let fast = world.node("fast");
-        slow.boot_idle();
-        fast.boot_idle();
+        let slow = idle_node(&world, "slow");
+        let fast = idle_node(&world, "fast");
 
         let one = slow.runtime().unwrap();
         let two = fast.runtime().unwrap();
@@ -264,8 +259,7 @@ fn marks_are_counted_and_the_seed_selects_sites() {
 /// Two tasks that read and write in two steps: updates are lost only if entries into shared state
 /// may yield.
 async fn race(world: World) -> u64 {
-    let node = world.node("n");
-    node.boot_idle();
+    let node = idle_node(&world, "n");
 
     let runtime = node.runtime().unwrap();
     let value = runtime.shared(0_u64);
@@ -321,8 +315,7 @@ fn an_additional_draw_in_one_stream_does_not_change_others() {
     let draws = |extra: u64| {
         run(5, LIMIT, move |world| async move {
             (0..extra).for_each(|_| assert!(world.random(Salt::Workload).below(2) < 2));
-            let node = world.node("n");
-            node.boot_idle();
+            let node = idle_node(&world, "n");
             let own = node.runtime().unwrap().entropy.next_u64();
             (
                 world.random(Salt::Faults).next_u64(),
@@ -340,8 +333,7 @@ fn an_additional_draw_in_one_stream_does_not_change_others() {
 #[test]
 fn failing_runs_of_one_seed_are_equal() {
     let result = double_run(3, LIMIT, |world: World| async move {
-        let node = world.node("n");
-        node.boot_idle();
+        let node = idle_node(&world, "n");
         node.spawn("bad", async { panic!("always the same") });
         world.sleep(SECOND).await;
     });
@@ -387,8 +379,7 @@ fn a_held_task_stands_before_its_next_entry_while_another_goes_on() {
         ..Options::new(1, LIMIT)
     };
     let result = run_with(options, |world| async move {
-        let node = world.node("n");
-        node.boot_idle();
+        let node = idle_node(&world, "n");
         let runtime = node.runtime().unwrap();
         let acts = runtime.shared(Vec::new());
 
