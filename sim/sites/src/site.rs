@@ -1,13 +1,14 @@
 //! What the users of a cluster do. Their calls are repeated until they succeed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::time::Duration;
 
 use milena_batch::{BatchBuilder, Compression};
 use milena_client::{
-    Client, ClientError, CommittedOffset, CommittedOffsets, FetchOptions, NewTopic, OffsetSpec,
-    ProducerState, Record, RpcClient,
+    Bytes, Client, ClientError, CommittedOffset, CommittedOffsets, ConfigChange, ConfigSetting,
+    Configured, FetchOptions, GroupMetadata, NewTopic, OffsetSpec, ProducerState, Record,
+    RpcClient,
 };
 use milena_mirror_requests::source::client_config;
 use milena_runtime::Runtime;
@@ -55,6 +56,27 @@ pub fn partition(topic: &str, index: i32) -> TopicPartition {
     TopicPartition {
         topic: TopicName::new(topic).unwrap(),
         partition: PartitionIndex(index),
+    }
+}
+
+/// The key and the value of a record.
+pub type Entry = (Option<Bytes>, Option<Bytes>);
+
+/// What a compacted topic with `changes` stands for: the last value of each key that has one.
+pub fn table(changes: impl Iterator<Item = Entry>) -> Vec<Entry> {
+    let mut latest = BTreeMap::new();
+    latest.extend(changes);
+    latest.retain(|_, value| value.is_some());
+    Vec::from_iter(latest)
+}
+
+/// The [`GROUP`] for a transaction that commits offsets without being a member.
+pub fn group_without_member() -> GroupMetadata {
+    GroupMetadata {
+        group: GROUP.to_owned(),
+        member_id: String::new(),
+        generation: -1,
+        instance: None,
     }
 }
 
@@ -193,6 +215,17 @@ impl Site {
         .await;
     }
 
+    pub async fn settings(&self, topic: &str) -> Vec<ConfigSetting> {
+        let ask = async || self.client.settings(Configured::Topic(topic)).await;
+        self.eventually("reading settings", ask).await
+    }
+
+    pub async fn set(&self, resource: Configured<'_>, key: &str, value: &str) {
+        let change = [ConfigChange::Set(key.to_owned(), value.to_owned())];
+        let alter = async || self.client.alter(resource, &change).await;
+        self.eventually("changing a setting", alter).await;
+    }
+
     /// The answer to one batch with `values`, each its own key. It repeats the last sequence of
     /// `producer`.
     pub async fn produce(
@@ -318,6 +351,12 @@ impl Site {
             .collect()
     }
 
+    /// The [`table`] of the committed records.
+    pub async fn table(&self, at: &TopicPartition) -> Vec<Entry> {
+        let records = self.read(at, Isolation::ReadCommitted).await;
+        table(records.into_iter().map(|record| (record.key, record.value)))
+    }
+
     pub async fn producers(&self, at: &TopicPartition) -> Vec<ProducerState> {
         let partitions = BTreeSet::from([at.clone()]);
         let ask = async || self.client.describe_producers(&partitions).await;
@@ -336,19 +375,15 @@ impl Site {
     }
 
     pub async fn committed(&self, at: &TopicPartition) -> Option<Offset> {
-        let ask = async || {
-            self.client
-                .committed_offsets(&[GROUP])
-                .await?
-                .remove(GROUP)
-                .unwrap()
-        };
-        Some(
-            self.eventually("fetching offsets", ask)
-                .await
-                .get(at)?
-                .offset,
-        )
+        let ask = async || self.offsets_of(GROUP).await;
+        let offsets = self.eventually("fetching offsets", ask).await;
+        Some(offsets.get(at)?.offset)
+    }
+
+    /// Asks only once.
+    pub async fn offsets_of(&self, group: &str) -> Result<CommittedOffsets, ClientError> {
+        let mut groups = self.client.committed_offsets(&[group]).await?;
+        groups.remove(group).expect("each group has an answer")
     }
 }
 

@@ -9,9 +9,8 @@ use milena_backup::restorer::Request;
 use milena_backup::writer::{self, Job, Mode};
 use milena_backup::{Error, verify};
 use milena_client::{
-    Client, ClientConfig, CommittedOffset, CommittedOffsets, GroupMetadata, Isolation, NewTopic,
-    NodeId, OffsetSpec, Producer, ProducerConfig, ProducerRecord, TransactionConfig,
-    TransactionalProducer,
+    Client, ClientConfig, CommittedOffset, CommittedOffsets, Isolation, NewTopic, NodeId,
+    OffsetSpec,
 };
 use milena_mirror_requests::{backups, control};
 use milena_mirror_rules::backup::{BackupRequest, Bookmark, OffsetChange, Placement, from_result};
@@ -26,7 +25,8 @@ use super::lab::{Lab, PREFIX, archive};
 use super::policy::Policy;
 use super::users::{COMPACTED, Users};
 use super::{checks, mishaps};
-use crate::site::{GROUP, files_of, partition};
+use crate::site::{files_of, group_without_member, of_size, partition};
+use crate::testing::{self, begin_with};
 
 const YEAR_MS: i64 = 365 * 24 * 3_600_000;
 
@@ -36,11 +36,7 @@ fn run(story: impl AsyncFnOnce(&Lab) + Send + 'static) {
 }
 
 fn run_on(nodes: u16, story: impl AsyncFnOnce(&Lab) + Send + 'static) {
-    let plan = Plan {
-        nodes,
-        ..Plan::default()
-    };
-    let result = crate::testing::run(plan, |context| async move {
+    let result = testing::run(of_size(nodes), |context| async move {
         let lab = &Lab::start(context, Policy::default());
         lab.east.create("log", 1, &[]).await;
         lab.write("log", "a").await;
@@ -55,9 +51,27 @@ async fn save(lab: &Lab) -> CheckpointId {
 
 /// The values of `topic` at the checkpoint `id`.
 async fn values_at(lab: &Lab, topic: &str, id: CheckpointId) -> Vec<String> {
-    lab.restored_values(&lab.beside(topic, Some(id.time_ms)))
-        .await
-        .unwrap()
+    lab.values_at(topic, Some(id.time_ms)).await.unwrap()
+}
+
+async fn last(lab: &Lab) -> CheckpointId {
+    let (id, _) = lab.archive.find(None).await.unwrap();
+    id
+}
+
+async fn has_whole_transactions(lab: &Lab, id: CheckpointId) -> bool {
+    let checkpoint = lab.archive.checkpoint(id).await.unwrap();
+    checkpoint.state.has_whole_transactions
+}
+
+async fn restore_into_east(lab: &Lab) {
+    let request = Request::default();
+    lab.try_restore(&lab.east, &request).await.unwrap();
+}
+
+async fn delete_first_records(lab: &Lab) {
+    let log = partition("log", 0);
+    lab.east.delete_records(&log, 2).await.unwrap();
 }
 
 #[test]
@@ -125,11 +139,7 @@ fn verify_and_restore_name_each_damaged_object() {
 fn each_checkpoint_keeps_its_own_life_of_a_topic() {
     run(async |lab| {
         let delete = async || {
-            lab.east
-                .client
-                .delete_topics(&[partition("log", 0).topic])
-                .await
-                .unwrap();
+            lab.east.delete_topic("log").await;
             lab.context.world.sleep(Duration::from_secs(1)).await;
         };
         let first = save(lab).await;
@@ -140,9 +150,7 @@ fn each_checkpoint_keeps_its_own_life_of_a_topic() {
 
         // A restored topic has a reset of its producers, which the next restore must get past.
         delete().await;
-        lab.try_restore(&lab.east, &Request::default())
-            .await
-            .unwrap();
+        restore_into_east(lab).await;
         lab.write("log", "c").await;
         let third = save(lab).await;
 
@@ -181,10 +189,7 @@ fn a_tombstone_that_came_and_went_between_two_runs_still_deletes() {
         lab.write("table", "kept").await;
         save(lab).await;
 
-        let mut tombstone = ProducerRecord::new(partition("table", 0).topic, "").key("deleted");
-        tombstone.value = None;
-        let producer = Producer::new(&lab.east.client, ProducerConfig::default());
-        producer.send(tombstone).await.unwrap().await.unwrap();
+        lab.east.write_tombstone("table", "deleted").await;
         for _ in 0..30 {
             lab.write("table", "busy").await;
             lab.context.world.sleep(Duration::from_secs(2)).await;
@@ -228,9 +233,7 @@ fn an_empty_cluster_with_the_old_id_is_refused_and_can_be_restored() {
 
         let error = lab.try_save(&lab.east, &Job::default()).await.unwrap_err();
         assert!(error.to_string().contains("an earlier cluster"), "{error}");
-        lab.try_restore(&lab.east, &Request::default())
-            .await
-            .unwrap();
+        restore_into_east(lab).await;
         assert_eq!(lab.east.values(&partition("log", 0)).await, ["a"]);
     });
 }
@@ -239,16 +242,8 @@ fn an_empty_cluster_with_the_old_id_is_refused_and_can_be_restored() {
 fn a_commit_breaks_a_hold_that_nobody_ends() {
     run(async |lab| {
         let client = &lab.east.client;
-        let mut producer = TransactionalProducer::init(client, TransactionConfig::new("one"))
-            .await
-            .unwrap();
-        let mut transaction = producer.begin().await.unwrap();
-        drop(
-            transaction
-                .send(ProducerRecord::new(partition("log", 0).topic, "b"))
-                .await
-                .unwrap(),
-        );
+        let mut producer = lab.east.transactional("one").await;
+        let transaction = begin_with(&mut producer, &["log"], "b").await;
 
         let broker = client.connection(NodeId(1)).await.unwrap();
         let tell = async |hold: BackupRequest| {
@@ -291,13 +286,8 @@ fn an_ordinary_topic_takes_no_placed_batches() {
         });
         request.acks = -1;
 
-        let response = client
-            .connection(NodeId(1))
-            .await
-            .unwrap()
-            .call(&request)
-            .await
-            .unwrap();
+        let broker = client.connection(NodeId(1)).await.unwrap();
+        let response = broker.call(&request).await.unwrap();
         assert_eq!(
             response.responses[0].partition_responses[0].error_code,
             ErrorCode::PolicyViolation.code()
@@ -339,10 +329,7 @@ fn a_topic_without_a_leader_keeps_its_records_and_holds_up_no_other() {
 
         node.let_start();
         lab.context.world.sleep(Duration::from_secs(10)).await;
-        let error = lab
-            .try_restore(&lab.east, &lab.beside("log", None))
-            .await
-            .unwrap_err();
+        let error = lab.values_at("log", None).await.unwrap_err();
         assert!(
             error
                 .to_string()
@@ -350,7 +337,7 @@ fn a_topic_without_a_leader_keeps_its_records_and_holds_up_no_other() {
             "{error}"
         );
 
-        let (last, _) = lab.archive.find(None).await.unwrap();
+        let last = last(lab).await;
         assert_eq!(values_at(lab, "log", last).await, ["a", "b"]);
         assert_eq!(values_at(lab, "lonely", last).await, ["x"]);
     });
@@ -377,7 +364,7 @@ fn a_coordinator_without_a_leader_holds_up_no_records() {
 
         node.let_start();
         lab.context.world.sleep(Duration::from_secs(10)).await;
-        let (last, _) = lab.archive.find(None).await.unwrap();
+        let last = last(lab).await;
         assert_eq!(values_at(lab, "log", last).await, ["a", "b"]);
     });
 }
@@ -385,23 +372,14 @@ fn a_coordinator_without_a_leader_holds_up_no_records() {
 #[test]
 fn a_commit_that_is_stuck_holds_up_only_the_topic_without_its_marker() {
     run_on(3, async |lab| {
-        let client = &lab.east.client;
-        let mut strict = NewTopic::new("strict", 1, 3);
-        strict
-            .configs
-            .push(("min.insync.replicas".to_owned(), "3".to_owned()));
-        client.create_topics(&[strict]).await.unwrap();
+        lab.east
+            .create("strict", 1, &[("min.insync.replicas", "3")])
+            .await;
         lab.write("strict", "x").await;
         save(lab).await;
 
-        let mut producer = TransactionalProducer::init(client, TransactionConfig::new("job"))
-            .await
-            .unwrap();
-        let mut transaction = producer.begin().await.unwrap();
-        for topic in ["log", "strict"] {
-            let record = ProducerRecord::new(partition(topic, 0).topic, "b");
-            transaction.send(record).await.unwrap().await.unwrap();
-        }
+        let mut producer = lab.east.transactional("job").await;
+        let transaction = begin_with(&mut producer, &["log", "strict"], "b").await;
         let node = lab.east.cluster.at(2);
         node.take_down();
         lab.context.world.sleep(Duration::from_secs(15)).await;
@@ -412,7 +390,7 @@ fn a_commit_that_is_stuck_holds_up_only_the_topic_without_its_marker() {
             error.to_string(),
             "the checkpoint is incomplete: strict-0: transaction \"job\" does not complete its commit"
         );
-        let (incomplete, _) = lab.archive.find(None).await.unwrap();
+        let incomplete = last(lab).await;
 
         lab.write("log", "c").await;
         let others = Job {
@@ -420,9 +398,8 @@ fn a_commit_that_is_stuck_holds_up_only_the_topic_without_its_marker() {
             ..Job::default()
         };
         lab.try_save(&lab.east, &others).await.unwrap();
-        let (last, _) = lab.archive.find(None).await.unwrap();
-        let state = lab.archive.checkpoint(last).await.unwrap().state;
-        assert!(!state.has_whole_transactions);
+        let last = last(lab).await;
+        assert!(!has_whole_transactions(lab, last).await);
 
         node.let_start();
         lab.context.world.sleep(Duration::from_secs(10)).await;
@@ -436,10 +413,7 @@ fn verify_tells_of_records_that_were_deleted_before_they_were_saved() {
     run(async |lab| {
         save(lab).await;
         lab.write("log", "b").await;
-        lab.east
-            .delete_records(&partition("log", 0), 2)
-            .await
-            .unwrap();
+        delete_first_records(lab).await;
         save(lab).await;
         save(lab).await;
 
@@ -507,20 +481,20 @@ async fn write_from(
     .await
 }
 
+/// Writes one checkpoint from the users' machine.
+async fn write_once(lab: &Lab, policy: Policy, seconds: u64) -> Result<(), Error> {
+    write_from(lab, &lab.context.users, policy, seconds, Mode::Once).await
+}
+
 #[test]
 fn a_full_store_gets_room_from_what_has_expired() {
     run(async |lab| {
         let users = &lab.context.users;
         lab.write("log", &"b".repeat(50_000)).await;
         save(lab).await;
-        lab.east
-            .delete_records(&partition("log", 0), 2)
-            .await
-            .unwrap();
+        delete_first_records(lab).await;
         users.sleep(Duration::from_secs(5)).await;
-        write_from(lab, users, Policy::default(), 1, Mode::Once)
-            .await
-            .unwrap();
+        write_once(lab, Policy::default(), 1).await.unwrap();
         users.sleep(Duration::from_secs(5)).await;
 
         // Not even a claim fits.
@@ -529,20 +503,18 @@ fn a_full_store_gets_room_from_what_has_expired() {
             ..Policy::default()
         };
         assert!(matches!(
-            write_from(lab, users, full, 3_600, Mode::Once).await,
+            write_once(lab, full, 3_600).await,
             Err(Error::Full(_))
         ));
 
         // Without a claim, nothing has checked this clock.
         let machine = lab.context.world.node(&Plan::client_name(0));
         machine.jump_wall(YEAR_MS);
-        write_from(lab, users, full, 7 * 24 * 3_600, Mode::Once)
-            .await
-            .unwrap_err();
+        write_once(lab, full, 7 * 24 * 3_600).await.unwrap_err();
         machine.jump_wall(-YEAR_MS);
         assert_eq!(lab.archive.checkpoints().await.unwrap()[0].series, 0);
 
-        write_from(lab, users, full, 3, Mode::Once).await.unwrap();
+        write_once(lab, full, 3).await.unwrap();
         checks::is_sound(lab).await;
     });
 }
@@ -558,9 +530,7 @@ fn one_refused_write_does_not_give_the_head_revisions() {
             denies_head_once: true,
             ..Policy::default()
         };
-        write_from(lab, &lab.context.users, policy, 3_600, Mode::Once)
-            .await
-            .unwrap();
+        write_once(lab, policy, 3_600).await.unwrap();
         assert_ne!(head(), before);
     });
 }
@@ -574,13 +544,11 @@ fn a_store_that_only_takes_new_objects_has_one_writer_after_the_other() {
             denies_overwriting: true,
             ..Policy::default()
         };
-        write_from(lab, users, policy, 5, Mode::Once).await.unwrap();
+        write_once(lab, policy, 5).await.unwrap();
 
         let second = async {
             users.sleep(Duration::from_secs(20)).await;
-            write_from(lab, users, policy, 5, Mode::Once)
-                .await
-                .unwrap_err()
+            write_once(lab, policy, 5).await.unwrap_err()
         };
         select! {
             ended = write_from(lab, users, policy, 5, Mode::Continuous) => panic!("{ended:?}"),
@@ -588,11 +556,8 @@ fn a_store_that_only_takes_new_objects_has_one_writer_after_the_other() {
         }
 
         lab.write("log", "b").await;
-        write_from(lab, users, policy, 5, Mode::Once).await.unwrap();
-        assert_eq!(
-            lab.restored_values(&lab.beside("log", None)).await.unwrap(),
-            ["a", "b"]
-        );
+        write_once(lab, policy, 5).await.unwrap();
+        assert_eq!(lab.values_at("log", None).await.unwrap(), ["a", "b"]);
         checks::is_sound(lab).await;
     });
 }
@@ -613,7 +578,7 @@ fn a_clock_that_jumps_dates_no_checkpoint_and_expires_none() {
             () = jumps => {}
         }
 
-        let (last, _) = lab.archive.find(None).await.unwrap();
+        let last = last(lab).await;
         assert_eq!(last.series, 0);
         assert!(users.clock.wall().get().abs_diff(last.time_ms) < 3_000);
     });
@@ -651,40 +616,21 @@ fn a_running_backup_notices_a_log_that_was_rewritten_in_the_same_epoch() {
         )
         .await;
         ended.unwrap();
-        assert_eq!(
-            lab.restored_values(&lab.beside("log", None)).await.unwrap(),
-            ["a", "b", "c"]
-        );
+        assert_eq!(lab.values_at("log", None).await.unwrap(), ["a", "b", "c"]);
     });
 }
 
 #[test]
 fn a_lost_marker_does_not_commit_an_aborted_transaction() {
     run(async |lab| {
-        let record = |value| ProducerRecord::new(partition("log", 0).topic, value);
-        let mut producer =
-            TransactionalProducer::init(&lab.east.client, TransactionConfig::new("one"))
-                .await
-                .unwrap();
-        let mut transaction = producer.begin().await.unwrap();
-        transaction
-            .send(record("aborted"))
-            .await
-            .unwrap()
-            .await
-            .unwrap();
+        let mut producer = lab.east.transactional("one").await;
+        let transaction = begin_with(&mut producer, &["log"], "aborted").await;
         save(lab).await;
         transaction.abort().await.unwrap();
         lab.context.world.sleep(Duration::from_secs(1)).await;
         lab.write("log", "beside the marker").await;
         save(lab).await;
-        let mut transaction = producer.begin().await.unwrap();
-        transaction
-            .send(record("committed"))
-            .await
-            .unwrap()
-            .await
-            .unwrap();
+        let transaction = begin_with(&mut producer, &["log"], "committed").await;
         transaction.commit().await.unwrap();
         save(lab).await;
 
@@ -706,10 +652,7 @@ fn no_commit_waits_for_a_distant_backup() {
     const DISTANCE: Duration = Duration::from_millis(300);
     run_on(3, async |lab| {
         let world = &lab.context.world;
-        let mut producer =
-            TransactionalProducer::init(&lab.east.client, TransactionConfig::new("one"))
-                .await
-                .unwrap();
+        let mut producer = lab.east.transactional("one").await;
         save(lab).await;
         let far = world.node("far");
         let nanos = DISTANCE.as_nanos() as u64;
@@ -720,9 +663,7 @@ fn no_commit_waits_for_a_distant_backup() {
 
         let commits = async {
             loop {
-                let mut transaction = producer.begin().await.unwrap();
-                let record = ProducerRecord::new(partition("log", 0).topic, "b");
-                transaction.send(record).await.unwrap().await.unwrap();
+                let transaction = begin_with(&mut producer, &["log"], "b").await;
                 let began = world.now();
                 transaction.commit().await.unwrap();
                 assert!(world.now() < began + DISTANCE);
@@ -734,15 +675,7 @@ fn no_commit_waits_for_a_distant_backup() {
             ended = write_from(lab, &runtime, Policy::default(), 3_600, Mode::Once) => ended.unwrap(),
             () = commits => {}
         }
-        let (last, _) = lab.archive.find(None).await.unwrap();
-        assert!(
-            lab.archive
-                .checkpoint(last)
-                .await
-                .unwrap()
-                .state
-                .has_whole_transactions
-        );
+        assert!(has_whole_transactions(lab, last(lab).await).await);
     });
 }
 
@@ -788,15 +721,8 @@ fn offsets_that_change_between_the_bookmark_and_the_cut_count_as_in_the_coordina
                 .results
                 .remove(0)
         };
-        let mut producer = TransactionalProducer::init(client, TransactionConfig::new("one"))
-            .await
-            .unwrap();
-        let group = GroupMetadata {
-            group: GROUP.to_owned(),
-            member_id: String::new(),
-            generation: -1,
-            instance: None,
-        };
+        let mut producer = lab.east.transactional("one").await;
+        let group = group_without_member();
 
         for (plain, commits, expected) in [
             (None, true, Some(7)),

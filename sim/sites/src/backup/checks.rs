@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use milena_backup::format::{Checkpoint, CheckpointId};
 use milena_backup::verify;
-use milena_client::{Bytes, Configured, OffsetSpec, Record};
+use milena_client::{Bytes, OffsetSpec, Record};
 use milena_types::Isolation::{ReadCommitted, ReadUncommitted};
 
 use super::lab::Lab;
 use super::users::{CHAIN, Users};
 use crate::Check;
-use crate::site::{GROUP, Site, partition};
+use crate::site::{GROUP, Site, partition, table};
 
 pub const EQUAL: Check = Check {
     id: "backup-equal",
@@ -29,8 +29,6 @@ pub const SOUND: Check = Check {
     id: "backup-sound",
     promise: "No fault, second writer, second cluster or expiry damages a checkpoint",
 };
-
-type Entry = (Option<Bytes>, Option<Bytes>);
 
 pub async fn is_sound(lab: &Lab) {
     let found = verify(&lab.archive, &|_| {}).await.unwrap();
@@ -177,13 +175,7 @@ pub async fn restored(lab: &Lab, users: &Users<'_>, west: &Site, id: CheckpointI
         &surroundings(east).await,
     );
 
-    let ask = async || {
-        west.client
-            .committed_offsets(&[GROUP])
-            .await?
-            .remove(GROUP)
-            .unwrap()
-    };
+    let ask = async || west.offsets_of(GROUP).await;
     let offsets = west.eventually("fetching offsets", ask).await;
     let found = Vec::from_iter(
         offsets
@@ -213,19 +205,8 @@ fn committed_below(records: &[Record], end: i64) -> Vec<Record> {
         .collect()
 }
 
-/// The last value of each key.
-fn table(changes: impl Iterator<Item = Entry>) -> Vec<Entry> {
-    let mut table = BTreeMap::new();
-    table.extend(changes);
-    table
-        .into_iter()
-        .filter(|(_, value)| value.is_some())
-        .collect()
-}
-
 async fn own_settings(site: &Site, topic: &str) -> Vec<(String, Option<String>)> {
-    let ask = async || site.client.settings(Configured::Topic(topic)).await;
-    let all = site.eventually("describing a topic", ask).await;
+    let all = site.settings(topic).await;
     all.into_iter()
         .filter(|setting| setting.is_own)
         .map(|setting| (setting.name, setting.value))

@@ -111,6 +111,11 @@ impl Lab {
             .await)
     }
 
+    /// The committed values of `topic` in the last checkpoint up to `at_ms`.
+    pub async fn values_at(&self, topic: &str, at_ms: Option<i64>) -> Result<Vec<String>, Error> {
+        self.restored_values(&self.beside(topic, at_ms)).await
+    }
+
     /// The key and the content of the newest pack with `text`, and where that text begins.
     pub fn pack_with(&self, text: &str) -> (String, Vec<u8>, usize) {
         let bucket = self.bucket();

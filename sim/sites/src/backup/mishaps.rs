@@ -9,8 +9,8 @@ use milena_backup::restorer::{Purpose, Request, prepare};
 use milena_backup::verify;
 use milena_backup::writer::Job;
 use milena_client::{
-    AclBinding, AclFilter, ConfigChange, Configured, Offset, Operation, PatternType, Permission,
-    Producer, ProducerConfig, ProducerRecord, ResourceType,
+    AclBinding, AclFilter, Configured, Offset, Operation, PatternType, Permission, Producer,
+    ProducerConfig, ProducerRecord, ResourceType,
 };
 use milena_mirror_requests::backups;
 
@@ -235,11 +235,7 @@ impl Scene<'_> {
         let id = self.lab.save(&Job::default()).await;
 
         for at_ms in [None, Some(self.saved.time_ms + 3_600_000)] {
-            if let Ok(found) = self
-                .lab
-                .restored_values(&self.lab.beside(&self.topic, at_ms))
-                .await
-            {
+            if let Ok(found) = self.lab.values_at(&self.topic, at_ms).await {
                 context.confirm(
                     "backup restore",
                     found == self.values,
@@ -263,18 +259,12 @@ impl Scene<'_> {
         let Lab { context, east, .. } = self.lab;
         context.did("backup: the operator made a mistake");
         context.world.sleep(SPREADING).await;
-        let change = ConfigChange::Set("retention.ms".to_owned(), "3000".to_owned());
-        east.client
-            .alter(Configured::Topic(&self.topic), &[change])
-            .await
-            .unwrap();
+        east.set(Configured::Topic(&self.topic), "retention.ms", "3000")
+            .await;
         context.world.sleep(SPREADING).await;
         self.lab.save(&Job::default()).await;
 
-        let restored = self
-            .lab
-            .try_restore(east, &self.lab.beside(&self.topic, None))
-            .await;
+        let restored = self.lab.values_at(&self.topic, None).await;
         context.confirm(
             "backup restore",
             restored.is_err(),
@@ -312,10 +302,7 @@ impl Scene<'_> {
     }
 
     async fn require_restorable(&self, at_ms: Option<i64>) {
-        let found = self
-            .lab
-            .restored_values(&self.lab.beside(&self.topic, at_ms))
-            .await;
+        let found = self.lab.values_at(&self.topic, at_ms).await;
         self.lab.context.require(
             SOUND,
             found.as_ref() == Ok(&self.values),

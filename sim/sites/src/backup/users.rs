@@ -5,14 +5,13 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use milena_client::{
-    Bytes, CommittedOffset, CommittedOffsets, ConfigChange, GroupMetadata, Producer,
-    ProducerConfig, ProducerRecord, ScramMechanism, TransactionConfig, TransactionError,
-    TransactionalProducer,
+    Bytes, CommittedOffset, CommittedOffsets, ConfigChange, Producer, ProducerConfig,
+    ProducerRecord, ScramMechanism, TransactionConfig, TransactionError, TransactionalProducer,
 };
 use milena_types::Offset;
 
 use super::lab::Lab;
-use crate::site::{GROUP, partition};
+use crate::site::{GROUP, group_without_member, partition};
 
 /// Each value is written to these in order: a schema, its record, and a note that it was written.
 pub const CHAIN: [&str; 3] = ["_schemas", "plain", "source-offsets"];
@@ -146,12 +145,7 @@ impl<'a> Users<'a> {
         let mut config = TransactionConfig::new("pairs");
         config.max_version = 1 + context.draw(2) as i16;
         let mut producer = TransactionalProducer::init(&east.client, config).await?;
-        let group = GroupMetadata {
-            group: GROUP.to_owned(),
-            member_id: String::new(),
-            generation: -1,
-            instance: None,
-        };
+        let group = group_without_member();
 
         while self.is_in_use.get() {
             let label = context.world.serial().to_string();

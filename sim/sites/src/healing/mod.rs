@@ -14,7 +14,7 @@ use milena_broker_admin::healing::{self, Order};
 use milena_broker_admin::moves::Pace;
 use milena_broker_admin::request::ask_any;
 use milena_broker_admin::{Problem, balance, drain, roll};
-use milena_client::{ClientError, ConfigChange, Configured, Move};
+use milena_client::{ClientError, Configured, Move};
 use milena_sim_cluster::cluster::Cluster;
 use milena_sim_cluster::plan::typed::{Arguments, arguments, words};
 use milena_sim_cluster::plan::{Args, Plan};
@@ -221,14 +221,9 @@ impl Story<'_> {
         let mut absence = ABSENCE;
         if self.args.hasty {
             absence = Duration::from_secs(1);
-            let change = [ConfigChange::Set(
-                "milena.healing.absence.ms".to_owned(),
-                absence.as_millis().to_string(),
-            )];
-            site.eventually("altering", async || {
-                site.client.alter(Configured::Brokers, &change).await
-            })
-            .await;
+            let ms = absence.as_millis().to_string();
+            site.set(Configured::Brokers, "milena.healing.absence.ms", &ms)
+                .await;
         }
         self.node(*lost).keep_down();
         self.node(*lost).power_loss(Duration::ZERO);
@@ -303,23 +298,27 @@ impl Story<'_> {
         } = self;
         site.create(PERSONAL, 1, &[]).await;
         let at = partition(PERSONAL, 0);
+        let known = |state: &State| {
+            state
+                .image
+                .topic(PERSONAL)?
+                .partition(at.partition)
+                .cloned()
+        };
 
         // If the lost broker was alone in its rack, the new topic has a replica there at first.
         self.until("healing a new topic", |state| {
-            let topic = state.image.topic(PERSONAL);
-            let known = topic.and_then(|topic| topic.partition(at.partition));
-            let is_whole = known.is_some_and(|known| !known.replicas.contains(lost));
+            let known = known(state);
+            let is_whole = known
+                .as_ref()
+                .is_some_and(|known| !known.replicas.contains(lost));
             expect(is_whole, format!("it is {known:?}"))
         })
         .await;
 
         let target_now = || {
-            let state = self.audit.state();
-            let known = state
-                .image
-                .topic(PERSONAL)
-                .and_then(|topic| topic.partition(at.partition));
-            known.map(target).ok_or("it is unknown")
+            let known = known(&self.audit.state());
+            known.as_ref().map(target).ok_or("it is unknown")
         };
 
         let mut wanted = site

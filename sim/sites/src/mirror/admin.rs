@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use milena_client::{
-    AclBinding, AclFilter, CommittedOffset, CommittedOffsets, ConfigChange, Configured, Operation,
-    PatternType, Permission, Producer, ProducerConfig, ProducerRecord, ResourceType,
+    AclBinding, AclFilter, CommittedOffset, CommittedOffsets, Configured, Operation, PatternType,
+    Permission, Producer, ProducerConfig, ProducerRecord, ResourceType,
 };
 use milena_mirror_requests::control;
 use milena_mirror_rules::protocol::Command;
@@ -35,11 +35,7 @@ pub async fn alter(lab: &Lab, options: Options) {
 }
 
 pub async fn set(site: &Site, topic: &str, key: &str, value: &str) {
-    let change = [ConfigChange::Set(key.to_owned(), value.to_owned())];
-    site.eventually("changing a setting", async || {
-        site.client.alter(Configured::Topic(topic), &change).await
-    })
-    .await;
+    site.set(Configured::Topic(topic), key, value).await;
 }
 
 /// Writes as a new idempotent producer. Without a value the record is a tombstone.
@@ -79,12 +75,7 @@ pub async fn committed(site: &Site, group: &str, at: &TopicPartition) -> Option<
                 .unwrap();
             offsets.map(|offsets| offsets.get(at)?.start)
         } else {
-            let offsets = site
-                .client
-                .committed_offsets(&[group])
-                .await?
-                .remove(group)
-                .unwrap();
+            let offsets = site.offsets_of(group).await;
             offsets.map(|offsets| Some(offsets.get(at)?.offset))
         };
         match found {
@@ -130,12 +121,16 @@ pub async fn delete_acls(site: &Site) {
     .await;
 }
 
+/// All ACLs, sorted.
+pub async fn acls(site: &Site) -> Vec<AclBinding> {
+    let list = async || site.client.describe_acls(&AclFilter::ANY).await;
+    let mut acls = site.eventually("listing ACLs", list).await;
+    acls.sort();
+    acls
+}
+
 pub async fn may_read(site: &Site, user: &str, topic: &str) -> bool {
-    let mut acls = site
-        .eventually("listing ACLs", async || {
-            site.client.describe_acls(&AclFilter::ANY).await
-        })
-        .await;
+    let mut acls = acls(site).await;
     acls.retain(|acl| acl.principal == format!("User:{user}") && acl.applies_to(topic));
     !acls.is_empty() && acls.iter().all(|acl| acl.permission == Permission::Allow)
 }

@@ -1,22 +1,25 @@
 //! What follows a source, what the audit names, and what a cut-over keeps.
 
+use std::num::NonZeroU64;
 use std::time::Duration;
 
-use milena_client::{AclBinding, AclFilter, Operation, Permission, ResourceType};
+use milena_client::{AclBinding, Operation, Permission, ResourceType};
 use milena_mirror_admin::{
-    Kind, Patterns, Terms, audit_promotion, delete, failover, patterns, promote, reverse,
+    Kind, Patterns, Terms, audit_promotion, delete, failover, patterns, promote,
 };
 use milena_mirror_requests::control;
+use milena_mirror_rules::CopyError;
 use milena_mirror_rules::cut_over::first_producer_id;
-use milena_mirror_rules::{CopyError, Login, Options};
 use milena_types::{ErrorCode, Offset};
 use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 
 use super::COMPACTED;
 use super::admin::{self, QUEUE, reading};
-use super::lab::{Lab, NAME, TERMS, everything, say};
-use super::stops::{assert_refused, mirrored, on_nodes, on_single_nodes, pause, stops_with};
+use super::lab::{Lab, NAME, TERMS, say};
+use super::stops::{
+    mirrored, on_nodes, on_single_nodes, pause, reconfigure, refuses_promotion, stops_with,
+};
 use crate::site::{GROUP, Site, partition};
 
 const ACCEPTING_LOSS: Terms = Terms {
@@ -41,7 +44,7 @@ async fn restart(site: &Site) {
 
 #[test]
 fn retention_deletes_in_a_copy_only_what_its_source_has_deleted() {
-    on_nodes(1, 3, |lab| async move {
+    on_nodes(1, 3, async |lab| {
         let at = mirrored(&lab, &[("retention.ms", "20000")]).await;
         pause(&lab).await;
         admin::set(&lab.east, "t", "retention.ms", "-1").await;
@@ -56,17 +59,10 @@ fn retention_deletes_in_a_copy_only_what_its_source_has_deleted() {
 
 #[test]
 fn lost_history_fails_verify_and_must_be_accepted() {
-    on_single_nodes(|lab| async move {
+    on_single_nodes(async |lab| {
         mirrored(&lab, &[]).await;
         let settings = [("retention.ms".to_owned(), "1000".to_owned())].into();
-        admin::alter(
-            &lab,
-            Options {
-                settings,
-                ..everything()
-            },
-        )
-        .await;
+        reconfigure(&lab, |options| options.settings = settings).await;
         lab.until("t", |reported| reported.start == 2).await;
 
         let loss = "t-0: offsets 0 to 1 are only in the source: the copy has deleted them";
@@ -78,7 +74,7 @@ fn lost_history_fails_verify_and_must_be_accepted() {
                 .differences(),
             [loss]
         );
-        assert_refused(promote(lab.pair(), TERMS, &say).await, loss);
+        refuses_promotion(&lab, TERMS, loss).await;
 
         promote(lab.pair(), ACCEPTING_LOSS, &say).await.unwrap();
         assert_eq!(lab.findings(lab.pair()).await, [loss]);
@@ -87,7 +83,7 @@ fn lost_history_fails_verify_and_must_be_accepted() {
 
 #[test]
 fn a_limit_for_tombstones_that_was_lowered_during_a_pause_counts() {
-    on_single_nodes(|lab| async move {
+    on_single_nodes(async |lab| {
         let at = mirrored(&lab, &COMPACTED).await;
         pause(&lab).await;
         admin::set(&lab.east, "t", "delete.retention.ms", "500").await;
@@ -101,11 +97,7 @@ fn a_limit_for_tombstones_that_was_lowered_during_a_pause_counts() {
 
         // A new copy is the cure, and a reader cannot take its name meanwhile.
         pause(&lab).await;
-        lab.west
-            .client
-            .delete_topics(std::slice::from_ref(&at.topic))
-            .await
-            .unwrap();
+        lab.west.delete_topic("t").await;
         let topic = MetadataRequestTopic {
             name: Some("t".into()),
             ..Default::default()
@@ -115,14 +107,8 @@ fn a_limit_for_tombstones_that_was_lowered_during_a_pause_counts() {
             allow_auto_topic_creation: true,
             ..Default::default()
         };
-        lab.west
-            .client
-            .any_connection()
-            .await
-            .unwrap()
-            .call(&request)
-            .await
-            .unwrap();
+        let broker = lab.west.client.any_connection().await.unwrap();
+        broker.call(&request).await.unwrap();
 
         // The answer does not wait for the creation.
         wait(&lab, 2).await;
@@ -134,7 +120,7 @@ fn a_limit_for_tombstones_that_was_lowered_during_a_pause_counts() {
 
 #[test]
 fn offsets_go_back_or_away_only_if_the_mirror_has_written_them() {
-    on_single_nodes(|lab| async move {
+    on_single_nodes(async |lab| {
         let at = &mirrored(&lab, &[]).await;
         for group in ["deleted", "moved", "rewound", QUEUE] {
             admin::commit(&lab.east, group, at, Offset(1)).await;
@@ -149,10 +135,7 @@ fn offsets_go_back_or_away_only_if_the_mirror_has_written_them() {
         admin::commit(&lab.west, "moved", at, Offset(2)).await;
         admin::commit(&lab.east, "rewound", at, Offset(0)).await;
         wait(&lab, 10).await;
-        assert_refused(
-            promote(lab.pair(), TERMS, &say).await,
-            "group moved has offset 1",
-        );
+        refuses_promotion(&lab, TERMS, "group moved has offset 1").await;
 
         promote(lab.pair(), ACCEPTING_LOSS, &say).await.unwrap();
         for (group, offset) in [
@@ -172,7 +155,7 @@ fn offsets_go_back_or_away_only_if_the_mirror_has_written_them() {
 
 #[test]
 fn a_grant_brings_its_denials_and_a_fence_stays_behind() {
-    on_single_nodes(|lab| async move {
+    on_single_nodes(async |lab| {
         mirrored(&lab, &[]).await;
         let grant = reading(Permission::Allow, "ann", "t");
         let denial = reading(Permission::Deny, "ann", "t-secret");
@@ -187,46 +170,25 @@ fn a_grant_brings_its_denials_and_a_fence_stays_behind() {
             .await
             .unwrap();
         admin::create_acl(&lab.west, grant.clone()).await;
-        assert_refused(
-            promote(lab.pair(), TERMS, &say).await,
-            "--accept-wider-rights",
-        );
+        refuses_promotion(&lab, TERMS, "--accept-wider-rights").await;
 
-        admin::alter(
-            &lab,
-            Options {
-                acls: true,
-                ..everything()
-            },
-        )
-        .await;
+        reconfigure(&lab, |options| options.acls = true).await;
         promote(lab.pair(), TERMS, &say).await.unwrap();
-        let mut here = lab
-            .west
-            .client
-            .describe_acls(&AclFilter::ANY)
-            .await
-            .unwrap();
-        here.sort();
-        assert_eq!(here, [grant, denial]);
+        assert_eq!(admin::acls(&lab.west).await, [grant, denial]);
     });
 }
 
 #[test]
 fn patterns_say_what_they_leave_out() {
-    on_single_nodes(|lab| async move {
+    on_single_nodes(async |lab| {
         let at = mirrored(&lab, &[]).await;
         lab.east.create("__state", 1, &[]).await;
         lab.east.create("__canary", 1, &[]).await;
         lab.east.commit(&at, Offset(1)).await;
-        admin::alter(
-            &lab,
-            Options {
-                exclude: "t".to_owned(),
-                groups: "readers,audit".to_owned(),
-                ..everything()
-            },
-        )
+        reconfigure(&lab, |options| {
+            options.exclude = "t".to_owned();
+            options.groups = "readers,audit".to_owned();
+        })
         .await;
 
         let report = control::describe(&lab.west.client, NAME).await.unwrap();
@@ -239,21 +201,14 @@ fn patterns_say_what_they_leave_out() {
         for words in ["`readers,audit` in --groups matches no group", "__state"] {
             assert!(warnings.contains(words), "{warnings}");
         }
-        assert_refused(
-            promote(lab.pair(), TERMS, &say).await,
-            "--groups leaves out",
-        );
+        refuses_promotion(&lab, TERMS, "--groups leaves out").await;
 
-        admin::alter(
-            &lab,
-            Options {
-                topics: ".*|__state".to_owned(),
-                exclude: "t".to_owned(),
-                ..everything()
-            },
-        )
+        reconfigure(&lab, |options| {
+            options.topics = ".*|__state".to_owned();
+            options.exclude = "t".to_owned();
+        })
         .await;
-        lab.west.client.delete_topics(&[at.topic]).await.unwrap();
+        lab.west.delete_topic("t").await;
         let outcome = promote(lab.pair(), TERMS, &say).await.unwrap();
         assert_eq!(
             Vec::from_iter(outcome.report.topics.into_keys()),
@@ -264,7 +219,7 @@ fn patterns_say_what_they_leave_out() {
 
 #[test]
 fn lag_and_problems_survive_a_restart_without_the_source() {
-    on_single_nodes(|lab| async move {
+    on_single_nodes(async |lab| {
         mirrored(&lab, &[]).await;
         lab.west.create("taken", 1, &[]).await;
         lab.east.create("taken", 1, &[]).await;
@@ -296,39 +251,24 @@ fn lag_and_problems_survive_a_restart_without_the_source() {
 
 #[test]
 fn a_wave_takes_writes_while_the_rest_follows() {
-    on_single_nodes(|lab| async move {
+    on_single_nodes(async |lab| {
         let rest = partition("rest", 0);
         lab.east.create("rest", 1, &[]).await;
         let at = mirrored(&lab, &[]).await;
         lab.east.commit(&at, Offset(1)).await;
         lab.east.commit(&rest, Offset(0)).await;
 
-        assert_refused(
-            promote(
-                lab.pair(),
-                Terms {
-                    topics: Some("t|typo"),
-                    ..WAVE
-                },
-                &say,
-            )
-            .await,
-            "`typo`",
-        );
-        assert_refused(
-            promote(lab.pair(), WAVE, &say).await,
-            "reads t in this wave, and rest outside",
-        );
-        promote(
-            lab.pair(),
-            Terms {
-                accepted: &[Kind::Split],
-                ..WAVE
-            },
-            &say,
-        )
-        .await
-        .unwrap();
+        let mistyped = Terms {
+            topics: Some("t|typo"),
+            ..WAVE
+        };
+        refuses_promotion(&lab, mistyped, "`typo`").await;
+        refuses_promotion(&lab, WAVE, "reads t in this wave, and rest outside").await;
+        let splitting = Terms {
+            accepted: &[Kind::Split],
+            ..WAVE
+        };
+        promote(lab.pair(), splitting, &say).await.unwrap();
 
         assert_eq!(lab.west.produce(&at, None, &["c"]).await, Ok(Offset(3)));
         assert_eq!(
@@ -336,11 +276,7 @@ fn a_wave_takes_writes_while_the_rest_follows() {
             Err(ErrorCode::PolicyViolation)
         );
 
-        lab.east
-            .client
-            .delete_topics(std::slice::from_ref(&at.topic))
-            .await
-            .unwrap();
+        lab.east.delete_topic("t").await;
         lab.east.produce(&rest, None, &["x"]).await.unwrap();
         promote(lab.pair(), TERMS, &say).await.unwrap();
         assert_eq!(lab.west.values(&rest).await, ["x"]);
@@ -350,7 +286,7 @@ fn a_wave_takes_writes_while_the_rest_follows() {
 
 #[test]
 fn a_straggler_causes_no_write_to_be_dropped() {
-    on_single_nodes(|lab| async move {
+    on_single_nodes(async |lab| {
         lab.west.create("own", 1, &[]).await;
         admin::write(&lab.west, &partition("own", 0), "k", Some("early")).await;
         let early = lab.west.producers(&partition("own", 0)).await.pop();
@@ -397,14 +333,8 @@ async fn fetched(
         }],
         ..Default::default()
     };
-    let mut response = site
-        .client
-        .any_connection()
-        .await
-        .unwrap()
-        .call_at(version, &request)
-        .await
-        .unwrap();
+    let broker = site.client.any_connection().await.unwrap();
+    let mut response = broker.call_at(version, &request).await.unwrap();
 
     let records = response.responses[0].partitions[0].records.take();
     let mut bytes = records.unwrap().into_bytes().unwrap();
@@ -416,7 +346,7 @@ async fn fetched(
 
 #[test]
 fn old_consumers_do_not_get_the_reset() {
-    on_single_nodes(|lab| async move {
+    on_single_nodes(async |lab| {
         let at = mirrored(&lab, &[]).await;
         failover(&lab.west.client, NAME, &say).await.unwrap();
         assert_eq!(fetched(&lab.west, 4, 2, 1_000).await, [0; 0]);
@@ -430,7 +360,7 @@ fn old_consumers_do_not_get_the_reset() {
 
 #[test]
 fn a_reversal_cuts_the_tail_once_and_takes_its_readers_back() {
-    on_nodes(3, 1, |lab| async move {
+    on_nodes(3, 1, async |lab| {
         let Lab { east, west, .. } = &lab;
         let at = mirrored(&lab, &[]).await;
         failover(&west.client, NAME, &say).await.unwrap();
@@ -439,10 +369,7 @@ fn a_reversal_cuts_the_tail_once_and_takes_its_readers_back() {
         west.produce(&at, None, &["c"]).await.unwrap();
         let id = east.client.list_topics().await.unwrap().topics["t"].id;
 
-        let tails = reverse(lab.reversed(), west.servers.clone(), Login::default(), &say)
-            .await
-            .unwrap()
-            .tails;
+        let tails = lab.reverse().await.unwrap().tails;
         assert_eq!(
             east.values(&partition(tails[0].saved_in.as_str(), 0)).await,
             ["tail", "more"]
@@ -459,17 +386,10 @@ fn a_reversal_cuts_the_tail_once_and_takes_its_readers_back() {
 
 #[test]
 fn what_happens_to_the_source_after_a_wave_stays_there() {
-    on_single_nodes(|lab| async move {
+    on_single_nodes(async |lab| {
         lab.east.create("rest", 1, &[]).await;
-        let at = mirrored(&lab, &[]).await;
-        admin::alter(
-            &lab,
-            Options {
-                acls: true,
-                ..everything()
-            },
-        )
-        .await;
+        mirrored(&lab, &[]).await;
+        reconfigure(&lab, |options| options.acls = true).await;
         let grant = reading(Permission::Allow, "ann", "t");
         let acls = [
             grant.clone(),
@@ -483,16 +403,9 @@ fn what_happens_to_the_source_after_a_wave_stays_there() {
         promote(lab.pair(), WAVE, &say).await.unwrap();
 
         admin::delete_acls(&lab.east).await;
-        lab.west.client.delete_topics(&[at.topic]).await.unwrap();
+        lab.west.delete_topic("t").await;
         wait(&lab, 10).await;
-        let mut here = lab
-            .west
-            .client
-            .describe_acls(&AclFilter::ANY)
-            .await
-            .unwrap();
-        here.sort();
-        assert_eq!(here, acls);
+        assert_eq!(admin::acls(&lab.west).await, acls);
 
         let outcome = promote(lab.pair(), TERMS, &say).await.unwrap();
         assert_eq!(Vec::from_iter(outcome.report.topics.into_keys()), ["rest"]);
@@ -501,16 +414,9 @@ fn what_happens_to_the_source_after_a_wave_stays_there() {
 
 #[test]
 fn a_copy_that_does_not_move_fails_verify() {
-    on_single_nodes(|lab| async move {
+    on_single_nodes(async |lab| {
         let at = mirrored(&lab, &[]).await;
-        admin::alter(
-            &lab,
-            Options {
-                throttle: std::num::NonZeroU64::new(1),
-                ..everything()
-            },
-        )
-        .await;
+        reconfigure(&lab, |options| options.throttle = NonZeroU64::new(1)).await;
         wait(&lab, 2).await;
         lab.east.produce(&at, None, &["c"]).await.unwrap();
         assert_eq!(
@@ -523,22 +429,9 @@ fn a_copy_that_does_not_move_fails_verify() {
 #[test]
 fn a_reversal_brings_no_broad_grant_home() {
     for (name, follows) in [("t", true), ("*", false)] {
-        let plan = milena_sim_cluster::plan::Plan {
-            seed: 1,
-            nodes: 1,
-            ..Default::default()
-        };
-        crate::testing::run(plan, move |context| async move {
-            let lab = Lab::start(context, 1);
+        on_single_nodes(async move |lab| {
             mirrored(&lab, &[]).await;
-            admin::alter(
-                &lab,
-                Options {
-                    acls: true,
-                    ..everything()
-                },
-            )
-            .await;
+            reconfigure(&lab, |options| options.acls = true).await;
             promote(lab.pair(), TERMS, &say).await.unwrap();
             let grant = AclBinding {
                 pattern_type: milena_client::PatternType::Literal,
@@ -546,49 +439,26 @@ fn a_reversal_brings_no_broad_grant_home() {
             };
             admin::create_acl(&lab.west, grant).await;
 
-            reverse(
-                lab.reversed(),
-                lab.west.servers.clone(),
-                Login::default(),
-                &say,
-            )
-            .await
-            .unwrap();
+            lab.reverse().await.unwrap();
             wait(&lab, 10).await;
             assert_eq!(admin::may_read(&lab.east, "ann", "t").await, follows);
-        })
-        .expect();
+        });
     }
 }
 
 #[test]
 fn a_mirror_is_deleted_without_the_topics_of_its_waves() {
-    on_single_nodes(|lab| async move {
+    on_single_nodes(async |lab| {
         lab.east.create("rest", 1, &[]).await;
         let at = mirrored(&lab, &[]).await;
         promote(lab.pair(), WAVE, &say).await.unwrap();
 
-        lab.east
-            .client
-            .delete_topics(std::slice::from_ref(&at.topic))
-            .await
-            .unwrap();
+        lab.east.delete_topic("t").await;
         lab.east.create("t", 1, &[]).await;
-        assert_refused(
-            promote(lab.pair(), TERMS, &say).await,
-            "its records are only there",
-        );
+        refuses_promotion(&lab, TERMS, "its records are only there").await;
 
         delete(&lab.west.client, NAME, true).await.unwrap();
-        assert!(
-            !lab.west
-                .client
-                .list_topics()
-                .await
-                .unwrap()
-                .topics
-                .contains_key("rest")
-        );
+        assert!(!lab.west.has_topic("rest").await);
         assert_eq!(lab.west.values(&at).await, ["a", "b"]);
     });
 }

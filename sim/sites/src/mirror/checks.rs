@@ -1,9 +1,8 @@
 //! What must hold after a cut-over, and after the way back.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use milena_client::{Bytes, FetchOptions};
+use milena_client::FetchOptions;
 use milena_mirror_rules::MirrorReport;
 use milena_types::Isolation::{ReadCommitted, ReadUncommitted};
 use milena_types::{Offset, TopicPartition};
@@ -70,18 +69,9 @@ pub async fn after_cut_over(lab: &Lab, report: &MirrorReport, is_planned: bool) 
 
 /// Both sides have the same latest values in the compacted topic.
 pub async fn tables_are_equal(lab: &Lab) {
-    let east = table(&lab.east).await;
-    let west = table(&lab.west).await;
+    let east = lab.east.table(&partition("table", 0)).await;
+    let west = lab.west.table(&partition("table", 0)).await;
     lab.context.require_equal(EQUAL, "table-0", &west, &east);
-}
-
-async fn table(site: &Site) -> Vec<(Option<Bytes>, Option<Bytes>)> {
-    let mut latest = BTreeMap::new();
-    for record in site.read(&partition("table", 0), ReadCommitted).await {
-        latest.insert(record.key, record.value);
-    }
-    latest.retain(|_, value| value.is_some());
-    Vec::from_iter(latest)
 }
 
 /// Writes to `new` with the ids, epochs and last sequences of the producers of `old`.

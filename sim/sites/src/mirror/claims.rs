@@ -1,9 +1,7 @@
 //! Confirms what a command has claimed: all that the source has is equal in the copy, or was named.
 //! It reads both sites as their clients do, and shares no code with the audit.
 
-use std::collections::BTreeMap;
-
-use milena_client::{Bytes, Configured, OffsetSpec};
+use milena_client::OffsetSpec;
 use milena_mirror_admin::{Finding, Kind};
 use milena_types::Isolation::ReadCommitted;
 use milena_types::TopicPartition;
@@ -31,11 +29,9 @@ impl Claim<'_> {
         let at = &partition(topic, 0);
 
         // The copy may have more of a log, but a key that is erased at the source must be gone.
-        let here = latest_values(west, at).await;
-        let there = latest_values(east, at).await;
-        let has_all = there
-            .iter()
-            .all(|(key, value)| here.get(key) == Some(value));
+        let here = west.table(at).await;
+        let there = east.table(at).await;
+        let has_all = there.iter().all(|entry| here.contains(entry));
         if !has_all || (topic == "table" && here != there) {
             self.require_named(
                 &[Kind::Loss, Kind::Behind],
@@ -105,19 +101,7 @@ impl Claim<'_> {
     }
 }
 
-async fn latest_values(site: &Site, at: &TopicPartition) -> BTreeMap<Option<Bytes>, Option<Bytes>> {
-    let records = site.read(at, ReadCommitted).await;
-    let mut latest =
-        BTreeMap::from_iter(records.into_iter().map(|record| (record.key, record.value)));
-    latest.retain(|_, value| value.is_some());
-    latest
-}
-
 async fn setting(site: &Site, topic: &str, key: &str) -> Option<String> {
-    let all = site
-        .eventually("reading settings", async || {
-            site.client.settings(Configured::Topic(topic)).await
-        })
-        .await;
+    let all = site.settings(topic).await;
     all.into_iter().find(|setting| setting.name == key)?.value
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use milena_mirror_admin::{Pair, Terms};
+use milena_mirror_admin::{Pair, Reversal, Terms};
 use milena_mirror_requests::control;
 use milena_mirror_rules::{Login, MirrorReport, Options, PartitionReport};
 use milena_types::TopicPartition;
@@ -104,16 +104,25 @@ impl Lab {
         }
     }
 
-    pub async fn mirror(&self, options: Options) {
-        let create = async || {
-            milena_mirror_admin::create(
-                self.pair(),
-                self.east.servers.clone(),
-                Login::default(),
-                options.clone(),
-            )
-            .await
+    /// Asks once for the mirror `name`.
+    pub async fn create(&self, name: &str, options: Options) -> milena_mirror_requests::Result<()> {
+        let pair = Pair {
+            name,
+            ..self.pair()
         };
+        let servers = self.east.servers.clone();
+        let created = milena_mirror_admin::create(pair, servers, Login::default(), options);
+        created.await.map(drop)
+    }
+
+    /// Asks once that the east becomes the copy.
+    pub async fn reverse(&self) -> milena_mirror_requests::Result<Reversal> {
+        let servers = self.west.servers.clone();
+        milena_mirror_admin::reverse(self.reversed(), servers, Login::default(), &say).await
+    }
+
+    pub async fn mirror(&self, options: Options) {
+        let create = async || self.create(NAME, options.clone()).await;
         self.west.eventually("creating the mirror", create).await;
     }
 

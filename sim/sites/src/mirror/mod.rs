@@ -18,8 +18,7 @@ use std::time::Duration;
 
 use futures_util::future::join5;
 use milena_client::{OffsetSpec, Record};
-use milena_mirror_admin::{Outcome, failover, promote, reverse};
-use milena_mirror_rules::Login;
+use milena_mirror_admin::{Outcome, failover, promote};
 use milena_sim_cluster::plan::Args;
 use milena_sim_cluster::plan::typed::{Arguments, arguments};
 use milena_types::Isolation::ReadUncommitted;
@@ -184,8 +183,7 @@ async fn go_back(lab: &Lab, is_planned: bool) {
         .await;
     lab.west.commit(&plain, end).await;
 
-    let servers = &lab.west.servers;
-    let turn = async || reverse(lab.reversed(), servers.clone(), Login::default(), &say).await;
+    let turn = async || lab.reverse().await;
     let take_over = async || promote(lab.reversed(), TERMS, &say).await;
     lab.under_faults(async {
         lab.interrupted(turn).await;

@@ -2,27 +2,21 @@
 
 use std::time::Duration;
 
-use milena_client::{
-    Client, CommittedOffset, CommittedOffsets, ConfigChange, Configured, Move, Producer,
-    ProducerConfig, ProducerRecord, TransactionConfig, TransactionalProducer,
-};
-use milena_mirror_admin::{create, delete, failover, promote, resume, reverse};
+use milena_client::{Client, CommittedOffset, CommittedOffsets, Move};
+use milena_mirror_admin::{Terms, delete, failover, promote, resume};
 use milena_mirror_requests::control;
 use milena_mirror_requests::source::client_config;
 use milena_mirror_rules::protocol::{COPIER_CLIENT_ID, Command};
-use milena_mirror_rules::{CopyError, Login, Options, Phase};
+use milena_mirror_rules::{CopyError, Login, Options};
 use milena_sim_cluster::plan::Plan;
 use milena_types::{ErrorCode, NodeId, Offset, TopicPartition};
 
+use super::admin;
 use super::lab::{Lab, NAME, TERMS, everything, say};
 use crate::site::{GROUP, Site, partition};
-use crate::testing;
+use crate::testing::{self, begin_with};
 
-pub(super) fn on_nodes<Story: Future<Output = ()> + 'static>(
-    east: u16,
-    west: u16,
-    story: fn(Lab) -> Story,
-) {
+pub(super) fn on_nodes(east: u16, west: u16, story: impl AsyncFnOnce(Lab) + Send + 'static) {
     let plan = Plan {
         seed: 1,
         nodes: east,
@@ -31,7 +25,7 @@ pub(super) fn on_nodes<Story: Future<Output = ()> + 'static>(
     testing::run(plan, move |context| story(Lab::start(context, west))).expect();
 }
 
-pub(super) fn on_single_nodes<Story: Future<Output = ()> + 'static>(story: fn(Lab) -> Story) {
+pub(super) fn on_single_nodes(story: impl AsyncFnOnce(Lab) + Send + 'static) {
     on_nodes(1, 1, story);
 }
 
@@ -45,10 +39,15 @@ pub(super) async fn mirrored(lab: &Lab, settings: &[(&str, &str)]) -> TopicParti
     at
 }
 
+/// Gives the mirror the options for everything, with one `change`.
+pub(super) async fn reconfigure(lab: &Lab, change: impl FnOnce(&mut Options)) {
+    let mut options = everything();
+    change(&mut options);
+    admin::alter(lab, options).await;
+}
+
 pub(super) async fn pause(lab: &Lab) {
-    control::enter(&lab.west.client, NAME, Phase::Paused)
-        .await
-        .unwrap();
+    admin::pause(lab).await;
     lab.context.world.sleep(Duration::from_secs(1)).await;
 }
 
@@ -57,6 +56,10 @@ pub(super) async fn stops_with(lab: &Lab, error: CopyError) {
         reported.progress.error.as_ref() == Some(&error)
     })
     .await;
+}
+
+pub(super) async fn refuses_promotion(lab: &Lab, terms: Terms<'_>, words: &str) {
+    assert_refused(promote(lab.pair(), terms, &say).await, words);
 }
 
 #[track_caller]
@@ -70,7 +73,7 @@ pub(super) fn assert_refused<T: std::fmt::Debug>(
 
 #[test]
 fn a_copy_is_read_only_and_is_not_overwritten() {
-    on_single_nodes(|lab| async move {
+    on_single_nodes(async |lab| {
         let at = mirrored(&lab, &[]).await;
         let target = &lab.west.client;
         assert_eq!(
@@ -82,20 +85,8 @@ fn a_copy_is_read_only_and_is_not_overwritten() {
             Err(ErrorCode::PolicyViolation)
         );
 
-        let second = milena_mirror_admin::Pair {
-            name: "second",
-            ..lab.pair()
-        };
-        assert_refused(
-            create(
-                second,
-                lab.east.servers.clone(),
-                Login::default(),
-                everything(),
-            )
-            .await,
-            "topic t already exists",
-        );
+        let second = lab.create("second", everything()).await;
+        assert_refused(second, "topic t already exists");
 
         let of_node = Login([("ssl.keystore.location".to_owned(), "/node.pem".to_owned())].into());
         assert_refused(
@@ -105,33 +96,19 @@ fn a_copy_is_read_only_and_is_not_overwritten() {
 
         assert_refused(delete(target, NAME, false).await, "still a read-only copy");
         delete(target, NAME, true).await.unwrap();
-        assert!(!target.list_topics().await.unwrap().topics.contains_key("t"));
+        assert!(!lab.west.has_topic("t").await);
     });
 }
 
 #[test]
 fn settings_and_deletions_follow() {
-    on_single_nodes(|lab| async move {
+    on_single_nodes(async |lab| {
         let at = mirrored(&lab, &[]).await;
-        let options = Options {
-            follow_deletions: true,
-            ..everything()
-        };
-        control::send(&lab.west.client, NAME, Command::Configure(options))
-            .await
-            .unwrap();
+        reconfigure(&lab, |options| options.follow_deletions = true).await;
         lab.east.delete_records(&at, 1).await.unwrap();
         lab.until("t", |reported| reported.start == 1).await;
 
-        let forever = [ConfigChange::Set(
-            "retention.ms".to_owned(),
-            "-1".to_owned(),
-        )];
-        lab.east
-            .client
-            .alter(Configured::Topic("t"), &forever)
-            .await
-            .unwrap();
+        admin::set(&lab.east, "t", "retention.ms", "-1").await;
         lab.east.create("later", 1, &[]).await;
         lab.until("later", |reported| reported.progress.is_checked)
             .await;
@@ -146,27 +123,17 @@ fn settings_and_deletions_follow() {
 }
 
 async fn protect(site: &Site, is_on: bool) {
-    let key = milena_config::DELETION_PROTECTION.to_owned();
-    let change = [ConfigChange::Set(key, is_on.to_string())];
-    site.client
-        .alter(Configured::Topic("t"), &change)
-        .await
-        .unwrap();
+    let key = milena_config::DELETION_PROTECTION;
+    admin::set(site, "t", key, &is_on.to_string()).await;
     site.cluster.world.sleep(Duration::from_secs(2)).await;
 }
 
 #[test]
 fn a_protected_topic_loses_nothing_to_a_client_or_a_mirror() {
-    on_single_nodes(|lab| async move {
+    on_single_nodes(async |lab| {
         let at = mirrored(&lab, &[]).await;
         let target = &lab.west.client;
-        let options = Options {
-            follow_deletions: true,
-            ..everything()
-        };
-        control::send(target, NAME, Command::Configure(options))
-            .await
-            .unwrap();
+        reconfigure(&lab, |options| options.follow_deletions = true).await;
 
         protect(&lab.west, true).await;
         lab.east.delete_records(&at, 1).await.unwrap();
@@ -183,35 +150,23 @@ fn a_protected_topic_loses_nothing_to_a_client_or_a_mirror() {
             Err(ErrorCode::PolicyViolation)
         );
 
-        let turn = || {
-            reverse(
-                lab.reversed(),
-                lab.west.servers.clone(),
-                Login::default(),
-                &say,
-            )
-        };
-        assert_refused(turn().await, "t would be deleted");
+        assert_refused(lab.reverse().await, "t would be deleted");
         protect(&lab.east, false).await;
-        assert_eq!(turn().await.unwrap().tails.len(), 1);
+        assert_eq!(lab.reverse().await.unwrap().tails.len(), 1);
     });
 }
 
 #[test]
 fn a_source_that_is_deleted_created_again_or_replaced_stops_its_copy() {
-    on_single_nodes(|lab| async move {
+    on_single_nodes(async |lab| {
         let at = mirrored(&lab, &[]).await;
-        lab.east
-            .client
-            .delete_topics(std::slice::from_ref(&at.topic))
-            .await
-            .unwrap();
+        lab.east.delete_topic("t").await;
         stops_with(&lab, CopyError::Deleted).await;
 
         lab.east.create("t", 1, &[]).await;
         lab.east.produce(&at, None, &["x", "y", "z"]).await.unwrap();
         stops_with(&lab, CopyError::Recreated).await;
-        assert_refused(promote(lab.pair(), TERMS, &say).await, "created again");
+        refuses_promotion(&lab, TERMS, "created again").await;
 
         let east = &lab.east.cluster;
         east.power_loss(Duration::ZERO);
@@ -224,7 +179,7 @@ fn a_source_that_is_deleted_created_again_or_replaced_stops_its_copy() {
 
 #[test]
 fn a_truncated_source_stops_its_copy_even_when_the_evidence_is_gone() {
-    on_nodes(3, 1, |lab| async move {
+    on_nodes(3, 1, async |lab| {
         let east = &lab.east;
         let world = &lab.context.world;
         let at = mirrored(
@@ -272,34 +227,19 @@ fn a_truncated_source_stops_its_copy_even_when_the_evidence_is_gone() {
 
 #[test]
 fn a_gap_waits_for_the_user_and_commits_no_aborted_record() {
-    on_nodes(1, 3, |lab| async move {
+    on_nodes(1, 3, async |lab| {
         let at = mirrored(&lab, &[]).await;
-        let mut producer =
-            TransactionalProducer::init(&lab.east.client, TransactionConfig::new("t"))
-                .await
-                .unwrap();
-        let mut aborted = producer.begin().await.unwrap();
-        drop(
-            aborted
-                .send(ProducerRecord::new(at.topic.clone(), "aborted"))
-                .await
-                .unwrap(),
-        );
+        let mut producer = lab.east.transactional("t").await;
+        let aborted = begin_with(&mut producer, &["t"], "aborted").await;
         lab.until("t", |reported| reported.committed == 3).await;
-        assert_refused(promote(lab.pair(), TERMS, &say).await, "open transaction");
+        refuses_promotion(&lab, TERMS, "open transaction").await;
 
         pause(&lab).await;
         aborted.abort().await.unwrap();
         lab.context.world.sleep(Duration::from_secs(1)).await;
         lab.east.produce(&at, None, &["x", "y"]).await.unwrap();
         lab.east.delete_records(&at, 6).await.unwrap();
-        let mut committed = producer.begin().await.unwrap();
-        drop(
-            committed
-                .send(ProducerRecord::new(at.topic.clone(), "c"))
-                .await
-                .unwrap(),
-        );
+        let committed = begin_with(&mut producer, &["t"], "c").await;
         committed.commit().await.unwrap();
 
         resume(&lab.west.client, NAME, false).await.unwrap();
@@ -312,7 +252,7 @@ fn a_gap_waits_for_the_user_and_commits_no_aborted_record() {
 
 #[test]
 fn a_missed_tombstone_stops_the_copy_and_is_found_by_verify() {
-    on_single_nodes(|lab| async move {
+    on_single_nodes(async |lab| {
         let settings = [
             ("cleanup.policy", "compact"),
             ("delete.retention.ms", "2000"),
@@ -322,12 +262,7 @@ fn a_missed_tombstone_stops_the_copy_and_is_found_by_verify() {
         let at = mirrored(&lab, &settings).await;
         pause(&lab).await;
 
-        let tombstone = ProducerRecord {
-            value: None,
-            ..ProducerRecord::new(at.topic.clone(), "").key("a")
-        };
-        let producer = Producer::new(&lab.east.client, ProducerConfig::default());
-        producer.send(tombstone).await.unwrap().await.unwrap();
+        lab.east.write_tombstone("t", "a").await;
         for _ in 0..10 {
             lab.context.world.sleep(Duration::from_secs(2)).await;
             lab.east.produce(&at, None, &["c"]).await.unwrap();
@@ -346,7 +281,7 @@ fn a_missed_tombstone_stops_the_copy_and_is_found_by_verify() {
 
 #[test]
 fn after_a_cut_over_late_writes_are_reported_and_late_offsets_refused() {
-    on_single_nodes(|lab| async move {
+    on_single_nodes(async |lab| {
         let at = mirrored(&lab, &[]).await;
         let target = &lab.west.client;
         lab.east.commit(&at, Offset(100)).await;
@@ -373,7 +308,7 @@ fn after_a_cut_over_late_writes_are_reported_and_late_offsets_refused() {
 
 #[test]
 fn a_group_that_would_skip_records_prevents_a_promotion() {
-    on_single_nodes(|lab| async move {
+    on_single_nodes(async |lab| {
         let at = mirrored(&lab, &[]).await;
         lab.east.commit(&at, Offset(1)).await;
 
@@ -386,6 +321,6 @@ fn a_group_that_would_skip_records_prevents_a_promotion() {
             .alter_offsets(GROUP, &offsets)
             .await
             .unwrap();
-        assert_refused(promote(lab.pair(), TERMS, &say).await, "was not promoted");
+        refuses_promotion(&lab, TERMS, "was not promoted").await;
     });
 }
