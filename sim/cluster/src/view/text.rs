@@ -212,42 +212,24 @@ mod tests {
     fn filters_select_moments() {
         let story = moment("n1", "watermark", Layer::Story, "t0-1");
         let wire = moment("c0", "request", Layer::Wire, "t0-1");
-        let filter = Filter::default();
-        assert!(filter.takes(&story) && !filter.takes(&wire));
-
-        let filter = Filter {
-            kinds: vec!["wire".into()],
-            ..Filter::default()
+        let taken = |change: fn(&mut Filter)| {
+            let mut filter = Filter::default();
+            change(&mut filter);
+            [&story, &wire].map(|moment| filter.takes(moment))
         };
-        assert!(!filter.takes(&story) && filter.takes(&wire));
 
-        let filter = Filter {
-            kinds: vec!["all".into()],
-            nodes: vec!["c0".into()],
-            ..Filter::default()
+        assert_eq!(taken(|_| {}), [true, false]);
+        assert_eq!(taken(|it| it.kinds = vec!["wire".into()]), [false, true]);
+        assert_eq!(taken(|it| it.topic = Some("t1".into())), [false, false]);
+        assert_eq!(taken(|it| it.grep = Some("told".into())), [true, false]);
+        assert_eq!(taken(|it| it.until_step = Some(7)), [true, false]);
+        assert_eq!(taken(|it| it.until_step = Some(6)), [false, false]);
+
+        let all_of_client = |filter: &mut Filter| {
+            filter.kinds = vec!["all".into()];
+            filter.nodes = vec!["c0".into()];
         };
-        assert!(!filter.takes(&story) && filter.takes(&wire));
-
-        let filter = Filter {
-            topic: Some("t1".into()),
-            ..Filter::default()
-        };
-        assert!(!filter.takes(&story));
-
-        let filter = Filter {
-            grep: Some("told".into()),
-            until_step: Some(7),
-            ..Filter::default()
-        };
-        assert!(filter.takes(&story));
-
-        assert!(
-            !Filter {
-                until_step: Some(6),
-                ..Filter::default()
-            }
-            .takes(&story)
-        );
+        assert_eq!(taken(all_of_client), [false, true]);
     }
 
     #[test]

@@ -4,6 +4,9 @@
 use bytes::Bytes;
 use milena_types::ErrorCode;
 use milena_wire::frame::{self, RequestHeader};
+use milena_wire::messages::list_offsets_request::ListOffsetsRequest;
+use milena_wire::messages::offset_commit_request::OffsetCommitRequest;
+use milena_wire::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
 use milena_wire::messages::*;
 use milena_wire::{ApiKey, Piece, Records, Request, decode_prefix};
 
@@ -48,6 +51,26 @@ pub(super) fn failure(header: &RequestHeader, body: Bytes, error: ErrorCode) -> 
         error_code: error.code(),
     };
 
+    // These responses have the same topics and partitions as their requests, but no common type.
+    macro_rules! at_each_partition {
+        ($request:ty $(, $topic_id:ident)?) => {
+            failing.reply(|request: $request, error_code, _| {
+                let mut response = <$request as Request>::Response::default();
+                for asked in request.topics {
+                    let topic = push_default(&mut response.topics);
+                    topic.name = asked.name;
+                    $(topic.$topic_id = asked.$topic_id;)?
+                    for asked in asked.partitions {
+                        let partition = push_default(&mut topic.partitions);
+                        partition.partition_index = asked.partition_index;
+                        partition.error_code = error_code;
+                    }
+                }
+                response
+            })
+        };
+    }
+
     // These responses have one error code at the top, but no common type.
     macro_rules! at_the_top {
         ($request:ty) => {
@@ -64,13 +87,13 @@ pub(super) fn failure(header: &RequestHeader, body: Bytes, error: ErrorCode) -> 
     match ApiKey::from_wire(header.api_key)? {
         ApiKey::Produce => failing.reply(produce),
         ApiKey::Fetch => failing.reply(fetch),
-        ApiKey::ListOffsets => failing.reply(list_offsets),
-        ApiKey::OffsetCommit => failing.reply(offset_commit),
+        ApiKey::ListOffsets => at_each_partition!(ListOffsetsRequest),
+        ApiKey::OffsetCommit => at_each_partition!(OffsetCommitRequest, topic_id),
         ApiKey::OffsetFetch => failing.reply(offset_fetch),
         ApiKey::FindCoordinator => failing.reply(find_coordinator),
         ApiKey::CreateTopics => failing.reply(create_topics),
         ApiKey::AddPartitionsToTxn => failing.reply(add_partitions_to_txn),
-        ApiKey::TxnOffsetCommit => failing.reply(txn_offset_commit),
+        ApiKey::TxnOffsetCommit => at_each_partition!(TxnOffsetCommitRequest, topic_id),
         ApiKey::JoinGroup => at_the_top!(join_group_request::JoinGroupRequest),
         ApiKey::Heartbeat => at_the_top!(heartbeat_request::HeartbeatRequest),
         ApiKey::LeaveGroup => at_the_top!(leave_group_request::LeaveGroupRequest),
@@ -117,6 +140,11 @@ pub(super) fn without_length(pieces: Vec<Piece>) -> Option<Bytes> {
     Some(whole.slice(frame::LENGTH_BYTES..))
 }
 
+fn push_default<T: Default>(list: &mut Vec<T>) -> &mut T {
+    list.push(T::default());
+    list.last_mut().expect("just added")
+}
+
 pub(super) fn produce(
     request: produce_request::ProduceRequest,
     error_code: i16,
@@ -125,20 +153,16 @@ pub(super) fn produce(
     use produce_response::*;
 
     let mut response = ProduceResponse::default();
-    for topic in request.topic_data {
-        let partitions = topic.partition_data.iter();
-        let partitions = partitions.map(|partition| PartitionProduceResponse {
-            index: partition.index,
-            error_code,
-            base_offset: -1,
-            ..Default::default()
-        });
-        response.responses.push(TopicProduceResponse {
-            name: topic.name,
-            topic_id: topic.topic_id,
-            partition_responses: partitions.collect(),
-            ..Default::default()
-        });
+    for asked in request.topic_data {
+        let topic = push_default(&mut response.responses);
+        topic.name = asked.name;
+        topic.topic_id = asked.topic_id;
+        for asked in asked.partition_data {
+            let partition = push_default(&mut topic.partition_responses);
+            partition.index = asked.index;
+            partition.error_code = error_code;
+            partition.base_offset = -1;
+        }
     }
     response
 }
@@ -157,69 +181,17 @@ fn fetch(
         response.error_code = error_code;
     }
 
-    for topic in request.topics {
-        let partitions = topic.partitions.iter().map(|partition| PartitionData {
-            partition_index: partition.partition,
-            error_code,
-            high_watermark: -1,
-            records: Some(Records::new()),
-            ..Default::default()
-        });
-        response.responses.push(FetchableTopicResponse {
-            topic: topic.topic,
-            topic_id: topic.topic_id,
-            partitions: partitions.collect(),
-            ..Default::default()
-        });
-    }
-    response
-}
-
-fn list_offsets(
-    request: list_offsets_request::ListOffsetsRequest,
-    error_code: i16,
-    _: i16,
-) -> list_offsets_response::ListOffsetsResponse {
-    use list_offsets_response::*;
-
-    let mut response = ListOffsetsResponse::default();
-    for topic in request.topics {
-        let partitions = topic.partitions.iter();
-        let partitions = partitions.map(|partition| ListOffsetsPartitionResponse {
-            partition_index: partition.partition_index,
-            error_code,
-            ..Default::default()
-        });
-        response.topics.push(ListOffsetsTopicResponse {
-            name: topic.name,
-            partitions: partitions.collect(),
-            ..Default::default()
-        });
-    }
-    response
-}
-
-fn offset_commit(
-    request: offset_commit_request::OffsetCommitRequest,
-    error_code: i16,
-    _: i16,
-) -> offset_commit_response::OffsetCommitResponse {
-    use offset_commit_response::*;
-
-    let mut response = OffsetCommitResponse::default();
-    for topic in request.topics {
-        let partitions = topic.partitions.iter();
-        let partitions = partitions.map(|partition| OffsetCommitResponsePartition {
-            partition_index: partition.partition_index,
-            error_code,
-            ..Default::default()
-        });
-        response.topics.push(OffsetCommitResponseTopic {
-            name: topic.name,
-            topic_id: topic.topic_id,
-            partitions: partitions.collect(),
-            ..Default::default()
-        });
+    for asked in request.topics {
+        let topic = push_default(&mut response.responses);
+        topic.topic = asked.topic;
+        topic.topic_id = asked.topic_id;
+        for asked in asked.partitions {
+            let partition = push_default(&mut topic.partitions);
+            partition.partition_index = asked.partition;
+            partition.error_code = error_code;
+            partition.high_watermark = -1;
+            partition.records = Some(Records::new());
+        }
     }
     response
 }
@@ -233,19 +205,15 @@ fn offset_fetch(
 
     let mut response = OffsetFetchResponse::default();
     if version < OFFSET_FETCH_ERROR_SINCE {
-        for topic in request.topics.unwrap_or_default() {
-            let indexes = topic.partition_indexes.iter();
-            let partitions = indexes.map(|index| OffsetFetchResponsePartition {
-                partition_index: *index,
-                committed_offset: -1,
-                error_code,
-                ..Default::default()
-            });
-            response.topics.push(OffsetFetchResponseTopic {
-                name: topic.name,
-                partitions: partitions.collect(),
-                ..Default::default()
-            });
+        for asked in request.topics.unwrap_or_default() {
+            let topic = push_default(&mut response.topics);
+            topic.name = asked.name;
+            for index in asked.partition_indexes {
+                let partition = push_default(&mut topic.partitions);
+                partition.partition_index = index;
+                partition.committed_offset = -1;
+                partition.error_code = error_code;
+            }
         }
     } else if request.groups.is_empty() {
         response.error_code = error_code;
@@ -320,44 +288,14 @@ fn add_partitions_to_txn(
         response.error_code = error_code;
     }
 
-    for topic in request.v3_and_below_topics {
-        let indexes = topic.partitions.iter();
-        let partitions = indexes.map(|index| AddPartitionsToTxnPartitionResult {
-            partition_index: *index,
-            partition_error_code: error_code,
-            ..Default::default()
-        });
-        let result = AddPartitionsToTxnTopicResult {
-            name: topic.name,
-            results_by_partition: partitions.collect(),
-            ..Default::default()
-        };
-        response.results_by_topic_v3_and_below.push(result);
-    }
-    response
-}
-
-fn txn_offset_commit(
-    request: txn_offset_commit_request::TxnOffsetCommitRequest,
-    error_code: i16,
-    _: i16,
-) -> txn_offset_commit_response::TxnOffsetCommitResponse {
-    use txn_offset_commit_response::*;
-
-    let mut response = TxnOffsetCommitResponse::default();
-    for topic in request.topics {
-        let partitions = topic.partitions.iter();
-        let partitions = partitions.map(|partition| TxnOffsetCommitResponsePartition {
-            partition_index: partition.partition_index,
-            error_code,
-            ..Default::default()
-        });
-        response.topics.push(TxnOffsetCommitResponseTopic {
-            name: topic.name,
-            topic_id: topic.topic_id,
-            partitions: partitions.collect(),
-            ..Default::default()
-        });
+    for asked in request.v3_and_below_topics {
+        let topic = push_default(&mut response.results_by_topic_v3_and_below);
+        topic.name = asked.name;
+        for index in asked.partitions {
+            let partition = push_default(&mut topic.results_by_partition);
+            partition.partition_index = index;
+            partition.partition_error_code = error_code;
+        }
     }
     response
 }
@@ -432,21 +370,16 @@ mod tests {
     #[test]
     fn partitions_get_the_error_in_each_version() {
         use add_partitions_to_txn_request::AddPartitionsToTxnRequest;
-        use txn_offset_commit_request::TxnOffsetCommitRequest;
 
         let produce =
             with_a_partition!(produce_request::ProduceRequest, topic_data, partition_data);
         assert_fails(&produce, ApiKey::Produce.versions());
         let fetch = with_a_partition!(fetch_request::FetchRequest, topics, partitions);
         assert_fails(&fetch, ApiKey::Fetch.versions());
-        let list = with_a_partition!(list_offsets_request::ListOffsetsRequest, topics, partitions);
+        let list = with_a_partition!(ListOffsetsRequest, topics, partitions);
         assert_fails(&list, ApiKey::ListOffsets.versions());
 
-        let commit = with_a_partition!(
-            offset_commit_request::OffsetCommitRequest,
-            topics,
-            partitions
-        );
+        let commit = with_a_partition!(OffsetCommitRequest, topics, partitions);
         assert_fails(&commit, ApiKey::OffsetCommit.versions());
         let commit = with_a_partition!(TxnOffsetCommitRequest, topics, partitions);
         assert_fails(&commit, ApiKey::TxnOffsetCommit.versions());

@@ -18,7 +18,7 @@ use milena_wire::messages::produce_request::ProduceRequest;
 use milena_wire::messages::share_fetch_request::ShareFetchRequest;
 use milena_wire::messages::streams_group_heartbeat_request::StreamsGroupHeartbeatRequest;
 use milena_wire::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
-use milena_wire::{ApiKey, Records, Str};
+use milena_wire::{ApiKey, Records, Request, Str};
 
 use super::traffic::{Call, offsets_in, place};
 use crate::judge::{Action, Answer, Dialect, Event, Place, Sender, Transcript, Write};
@@ -191,12 +191,7 @@ impl Listener<'_> {
         };
 
         let mut answers = Vec::new();
-        for topic in self
-            .call
-            .response::<ProduceRequest>(reply)
-            .unwrap_or_default()
-            .responses
-        {
+        for topic in self.response::<ProduceRequest>(reply).responses {
             for result in topic.partition_responses {
                 let place = place(self.image, &topic.name, topic.topic_id, result.index);
                 answers.push((place, answer(result.error_code, result.base_offset)));
@@ -243,12 +238,7 @@ impl Listener<'_> {
             return;
         };
 
-        for topic in self
-            .call
-            .response::<FetchRequest>(reply)
-            .unwrap_or_default()
-            .responses
-        {
+        for topic in self.response::<FetchRequest>(reply).responses {
             for data in topic.partitions {
                 let index = data.partition_index;
                 let Some(place) = place(self.image, &topic.topic, topic.topic_id, index) else {
@@ -289,8 +279,7 @@ impl Listener<'_> {
     }
 
     fn acquired(&mut self, reply: Option<&Bytes>) {
-        let response = self.call.response::<ShareFetchRequest>(reply);
-        for topic in response.unwrap_or_default().responses {
+        for topic in self.response::<ShareFetchRequest>(reply).responses {
             for data in topic.partitions {
                 let place = place(self.image, "", topic.topic_id, data.partition_index);
                 for records in data.acquired_records {
@@ -332,12 +321,7 @@ impl Listener<'_> {
             ($request:ty) => {
                 if let Some(request) = self.call.request::<$request>() {
                     let mut errors = Vec::new();
-                    for topic in self
-                        .call
-                        .response::<$request>(reply)
-                        .unwrap_or_default()
-                        .topics
-                    {
+                    for topic in self.response::<$request>(reply).topics {
                         for result in topic.partitions {
                             let index = result.partition_index;
                             let place = place(self.image, &topic.name, topic.topic_id, index);
@@ -393,6 +377,11 @@ impl Listener<'_> {
             }
             _ => self.add(place, action),
         }
+    }
+
+    /// An empty response if there is none.
+    fn response<R: Request>(&self, reply: Option<&Bytes>) -> R::Response {
+        self.call.response::<R>(reply).unwrap_or_default()
     }
 
     fn add(&mut self, place: Option<Place>, action: Action) {

@@ -7,11 +7,9 @@ use std::fmt::Write;
 use bytes::Bytes;
 use milena_batch::BatchHeader;
 use milena_types::Uuid;
-use milena_wire::messages::create_topics_request::CreateTopicsRequest;
 use milena_wire::messages::create_topics_response::CreateTopicsResponse;
 use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::fetch_response::FetchResponse;
-use milena_wire::messages::init_producer_id_response::InitProducerIdResponse;
 use milena_wire::messages::list_offsets_request::ListOffsetsRequest;
 use milena_wire::messages::list_offsets_response::ListOffsetsResponse;
 use milena_wire::messages::metadata_response::MetadataResponse;
@@ -183,15 +181,6 @@ impl Names {
                     }
                 }
             }
-            ApiKey::CreateTopics => {
-                let request: CreateTopicsRequest = decode_prefix(&mut body, version).ok()?;
-                for topic in request.topics {
-                    words.add(format_args!(
-                        "{} with {} partitions",
-                        topic.name, topic.num_partitions
-                    ));
-                }
-            }
             ApiKey::ShareFetch => describe_share_request!(ShareFetchRequest),
             ApiKey::ShareAcknowledge => describe_share_request!(ShareAcknowledgeRequest),
             _ => self.describe_fields(&format!("{key}Request"), version, body, words)?,
@@ -270,21 +259,6 @@ impl Names {
                             self.partition(&topic.name, Uuid::ZERO, part.partition_index);
                         words.about(&partition, outcome(part.error_code, part.offset));
                     }
-                }
-            }
-            ApiKey::InitProducerId => {
-                let reply: InitProducerIdResponse = decode_prefix(&mut body, version).ok()?;
-                let result = format!(
-                    "producer {} epoch {}",
-                    reply.producer_id, reply.producer_epoch
-                );
-                words.add(outcome(reply.error_code, result));
-            }
-            ApiKey::CreateTopics => {
-                let reply: CreateTopicsResponse = decode_prefix(&mut body, version).ok()?;
-                for topic in reply.topics {
-                    let result = outcome(topic.error_code, "made");
-                    words.add(format_args!("{}: {result}", topic.name));
                 }
             }
             ApiKey::ShareFetch => {
