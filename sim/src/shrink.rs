@@ -201,17 +201,19 @@ mod tests {
         (0..200).map(draw).filter(fails).take(12)
     }
 
+    fn reduced(runner: &mut dyn Runner, plan: &Plan, runs: u64, twice: bool) -> Option<Shrunk> {
+        let limits = Limits {
+            runs,
+            only: None,
+            twice,
+        };
+        shrink(runner, plan, None, &limits, |_| {}).expect("the fake runner has no errors")
+    }
+
     #[test]
     fn only_what_the_failure_needs_is_left() {
         for plan in failing() {
-            let limits = Limits {
-                runs: 5_000,
-                only: None,
-                twice: false,
-            };
-            let shrunk = shrink(&mut FakeRunner(Vec::new()), &plan, None, &limits, |_| {})
-                .expect("the fake runner has no errors")
-                .expect("fails");
+            let shrunk = reduced(&mut FakeRunner(Vec::new()), &plan, 5_000, false).expect("fails");
             let text = shrunk.plan.to_string();
             assert!(shrunk.finished, "{text}");
             assert_eq!(text.lines().count(), 5, "{text}");
@@ -234,14 +236,7 @@ mod tests {
     fn it_stops_at_the_limit_of_runs() {
         let plan = failing().next().expect("some seed fails");
         let mut toy = FakeRunner(Vec::new());
-        let limits = Limits {
-            runs: 7,
-            only: None,
-            twice: false,
-        };
-        let shrunk = shrink(&mut toy, &plan, None, &limits, |_| {})
-            .expect("the fake runner has no errors")
-            .expect("fails");
+        let shrunk = reduced(&mut toy, &plan, 7, false).expect("fails");
         assert!(!shrunk.finished && toy.0.len() <= 7 && fails(&shrunk.plan));
     }
 
@@ -265,22 +260,7 @@ mod tests {
     #[test]
     fn a_difference_between_two_runs_is_shrunk_with_two_runs_each() {
         let plan = failing().next().expect("some seed fails");
-        let shrunk = |twice| {
-            let limits = Limits {
-                runs: 5_000,
-                only: None,
-                twice,
-            };
-
-            shrink(
-                &mut Apart(FakeRunner(Vec::new())),
-                &plan,
-                None,
-                &limits,
-                |_| {},
-            )
-            .expect("the fake runner has no errors")
-        };
+        let shrunk = |twice| reduced(&mut Apart(FakeRunner(Vec::new())), &plan, 5_000, twice);
         assert!(shrunk(true).is_some_and(|shrunk| shrunk.finished));
         assert!(shrunk(false).is_none());
     }
@@ -291,16 +271,7 @@ mod tests {
             faults: Vec::new(),
             ..draw(1)
         };
-        let limits = Limits {
-            runs: 10,
-            only: None,
-            twice: false,
-        };
-        assert!(
-            shrink(&mut FakeRunner(Vec::new()), &plan, None, &limits, |_| {})
-                .expect("the fake runner has no errors")
-                .is_none()
-        );
+        assert!(reduced(&mut FakeRunner(Vec::new()), &plan, 10, false).is_none());
     }
 
     #[test]

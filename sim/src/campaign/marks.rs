@@ -6,6 +6,7 @@ use std::path::Path;
 use std::{fmt, fs, io};
 
 use serde::Serialize;
+use walkdir::WalkDir;
 
 use super::{Settings, Tally};
 
@@ -52,13 +53,10 @@ pub fn unreached(root: &Path, tally: &Tally) -> io::Result<Option<Unreached>> {
 pub(crate) fn in_sources(root: &Path) -> io::Result<BTreeMap<String, String>> {
     let mut marks = BTreeMap::new();
 
-    let mut pending = vec![root.join("src")];
-    while let Some(path) = pending.pop() {
-        if path.is_dir() && !path.ends_with("tests") {
-            for entry in fs::read_dir(&path)? {
-                pending.push(entry?.path());
-            }
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
+    let entries = WalkDir::new(root.join("src")).into_iter();
+    for entry in entries.filter_entry(|entry| entry.file_name() != "tests") {
+        let path = entry?.into_path();
+        if path.extension().is_some_and(|extension| extension == "rs") {
             let file = path.strip_prefix(root).unwrap_or(&path);
             for mark in in_text(&fs::read_to_string(&path)?) {
                 marks.insert(mark, file.display().to_string());

@@ -1,14 +1,17 @@
-//! Reads the part of TOML that floors and planted bugs use: `key = value` in sections, with quoted
-//! strings, whole numbers, lists of strings on one line, and comments.
+//! Reads the TOML of floors and planted bugs: strings, whole numbers and lists of strings, in sections.
 
 use std::collections::BTreeMap;
 
+use serde::Deserialize;
+
 /// A value.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
+#[serde(untagged, expecting = "not a string, number or list")]
 enum Value {
     Text(String),
     Number(u64),
     List(Vec<String>),
+    Section(BTreeMap<String, Value>),
 }
 
 /// Sections of keys. Keys before the first section are in section `""`.
@@ -18,32 +21,29 @@ pub struct Settings(BTreeMap<String, BTreeMap<String, Value>>);
 impl Settings {
     /// Reads `text`. The error names the line.
     pub fn read(text: &str) -> Result<Settings, String> {
+        let values = toml::from_str(text).map_err(|error: toml::de::Error| {
+            let start = error.span().map_or(0, |span| span.start);
+            let number = text[..start].split('\n').count();
+            format!("line {number}: {}", error.message())
+        })?;
+
         let mut settings = Settings::default();
-        let mut section = String::new();
-        for (number, line) in (1..).zip(text.lines()) {
-            let line = line.trim();
-            let wrong = |what: &str| format!("line {number}: {what}: {line}");
-            if line.is_empty() || line.starts_with('#') {
-                continue;
-            }
+        settings.add("", values);
+        Ok(settings)
+    }
 
-            if let Some(name) = line
-                .strip_prefix('[')
-                .and_then(|rest| rest.strip_suffix(']'))
-            {
-                section = unquoted(name);
-                continue;
-            }
-
-            let (key, rest) = split_key(line).ok_or_else(|| wrong("not a `key = value`"))?;
-            let value = value(rest).ok_or_else(|| wrong("not a string, number or list"))?;
-            let keys = settings.0.entry(section.clone()).or_default();
-            if keys.insert(key, value).is_some() {
-                return Err(wrong("duplicate key"));
+    /// The name of a section within another one has both names, with a dot between them.
+    fn add(&mut self, section: &str, values: BTreeMap<String, Value>) {
+        for (key, value) in values {
+            match value {
+                Value::Section(inner) if section.is_empty() => self.add(&key, inner),
+                Value::Section(inner) => self.add(&format!("{section}.{key}"), inner),
+                value => {
+                    let keys = self.0.entry(section.to_owned()).or_default();
+                    keys.insert(key, value);
+                }
             }
         }
-
-        Ok(settings)
     }
 
     /// The text `key` of `section`.
@@ -92,60 +92,18 @@ impl Settings {
     }
 }
 
-/// The key, quoted or not, and the text after `=`.
-fn split_key(line: &str) -> Option<(String, &str)> {
-    let (key, rest) = match line.strip_prefix('"') {
-        Some(quoted) => {
-            let (key, rest) = quoted.split_once('"')?;
-            (key.to_owned(), rest.trim_start().strip_prefix('=')?)
-        }
-        None => {
-            let (key, rest) = line.split_once('=')?;
-            (key.trim().to_owned(), rest)
-        }
-    };
-    Some((key, rest.trim()))
-}
-
-fn unquoted(text: &str) -> String {
-    text.trim().trim_matches('"').to_owned()
-}
-
-fn value(text: &str) -> Option<Value> {
-    if let Some(quoted) = text.strip_prefix('"') {
-        let (inner, rest) = quoted.split_once('"')?;
-        let rest = rest.trim_start();
-        let ends_line = rest.is_empty() || rest.starts_with('#');
-        return ends_line.then(|| Value::Text(inner.to_owned()));
-    }
-
-    if let Some(list) = text.strip_prefix('[') {
-        let (inner, _) = list.split_once(']')?;
-        let items = inner
-            .split(',')
-            .map(str::trim)
-            .filter(|item| !item.is_empty());
-        return Some(Value::List(items.map(unquoted).collect()));
-    }
-
-    let before_comment = text.split('#').next().unwrap_or_default();
-    let digits = before_comment.trim().replace('_', "");
-    digits.parse().ok().map(Value::Number)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn strings_numbers_and_lists_are_read() {
-        let text =
-            "a = \"b c\" # d\n# e\nlist = [\"x\", \"y\"]\n[per \"run\"]\n\"k: l\" = 1_000 # m\n";
+        let text = "a = \"b c\" # d\n# e\nlist = [\"x\", \"y\"]\n[per.run]\n\"k: l\" = 1_000 # m\n";
         let settings = Settings::read(text).unwrap();
         assert_eq!(settings.text("", "a"), Some("b c"));
         assert_eq!(settings.list("", "list"), ["x", "y"]);
         assert_eq!(
-            settings.numbers("per \"run").collect::<Vec<_>>(),
+            settings.numbers("per.run").collect::<Vec<_>>(),
             [("k: l", 1000)]
         );
         assert_eq!(settings.number("", "a"), None);
@@ -153,20 +111,9 @@ mod tests {
 
     #[test]
     fn other_text_is_rejected_with_its_line() {
-        for wrong in [
-            "a",
-            "a = b",
-            "a = \"b",
-            "a = -1",
-            "a = 1\na = 2",
-            "a = \"b\" c",
-        ] {
-            assert!(
-                Settings::read(&format!("\n{wrong}"))
-                    .unwrap_err()
-                    .starts_with("line "),
-                "{wrong}"
-            );
+        for wrong in ["a = b", "a = -1", "b = 2"] {
+            let error = Settings::read(&format!("b = 1\n{wrong}")).unwrap_err();
+            assert!(error.starts_with("line 2: "), "{wrong}: {error}");
         }
     }
 }

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
+use super::output::ProgressBar;
 use super::program;
 use crate::campaign::{Report, save_failure};
 use crate::plan::Plan;
@@ -47,8 +48,8 @@ pub(super) struct Failures {
     commit: String,
     /// In the order of their seeds.
     all: Vec<Failed>,
-    /// The index of the newest in `all`.
-    last: Option<usize>,
+    /// Why a failure could not be saved. The campaign ends then.
+    problem: Option<io::Error>,
 }
 
 fn describe(failed: &Failed) -> String {
@@ -103,17 +104,20 @@ impl Failures {
             root: root.to_owned(),
             commit,
             all: Vec::new(),
-            last: None,
+            problem: None,
         }
     }
 
-    /// Saves `report` if it failed. Returns whether it did.
-    pub(super) fn take_in(&mut self, report: &Report) -> io::Result<bool> {
+    /// Saves `report` if it failed, and says so at once. Returns whether the campaign can go on.
+    pub(super) fn take_in(&mut self, report: &Report, progress: &ProgressBar) -> bool {
         let Some(broken) = &report.broken else {
-            return Ok(false);
+            return true;
         };
 
-        let file = save_failure(&self.root, report, &self.commit)?;
+        let saved = save_failure(&self.root, report, &self.commit);
+        let Ok(file) = saved.map_err(|error| self.problem = Some(error)) else {
+            return false;
+        };
         let failed = Failed {
             seed: report.seed,
             rule: broken.rule.clone(),
@@ -123,11 +127,18 @@ impl Failures {
             plan: broken.plan.clone(),
             events: report.events,
         };
+        progress.note(describe(&failed));
 
         let place = self.all.partition_point(|other| other.seed < failed.seed);
         self.all.insert(place, failed);
-        self.last = Some(place);
-        Ok(true)
+        true
+    }
+
+    pub(super) fn check_saved(&self) -> Result<(), String> {
+        match &self.problem {
+            Some(error) => Err(format!("a failure cannot be saved: {error}")),
+            None => Ok(()),
+        }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -151,12 +162,6 @@ impl Failures {
         if let Some(explanation) = self.all.first().and_then(explain) {
             say!("\n{explanation}\n");
         }
-    }
-
-    /// The newest failure, to be printed before the campaign ends.
-    pub(super) fn last_kept(&self) -> String {
-        self.last
-            .map_or_else(String::new, |place| describe(&self.all[place]))
     }
 
     /// Lines with each kind of failure once, the most frequent first.
@@ -264,7 +269,7 @@ mod tests {
 
         let mut failures = Failures::new(&root, "0123456789ab".to_owned());
         for report in &reports {
-            assert_eq!(failures.take_in(report).unwrap(), report.broken.is_some());
+            assert!(failures.take_in(report, &ProgressBar::new(1, "seeds", true)));
         }
         let saved =
             fs::read_to_string(root.join("target/sim/failures/acknowledged-lost-42.plan")).unwrap();

@@ -41,18 +41,7 @@ pub(super) struct Hunt {
 
 pub(super) fn span(text: &str) -> Result<Duration, String> {
     let wrong = || format!("`{text}` is not a time; expected a number with s, m or h, such as 10m");
-    let unit = text.chars().last().ok_or_else(wrong)?;
-    let seconds = match unit {
-        's' => 1,
-        'm' => 60,
-        'h' => 3_600,
-        _ => return Err(wrong()),
-    };
-    let number: u64 = text[..text.len() - 1].parse().map_err(|_| wrong())?;
-    number
-        .checked_mul(seconds)
-        .map(Duration::from_secs)
-        .ok_or_else(wrong)
+    milena_sim_cluster::span::span(text).ok_or_else(wrong)
 }
 
 pub(super) fn hunt(hunt: &Hunt) -> Result<bool, Problem> {
@@ -70,7 +59,6 @@ pub(super) fn hunt(hunt: &Hunt) -> Result<bool, Problem> {
     let mut pool = Pool::new(jobs(hunt.jobs))?;
     super::output::mention_optimised_build();
     let progress = ProgressBar::new(hunt.time.as_secs(), "seconds", hunt.json);
-    let mut problem = None;
 
     let search = Mutex::new(Search::new(from));
     let search = || search.lock().unwrap_or_else(PoisonError::into_inner);
@@ -84,21 +72,14 @@ pub(super) fn hunt(hunt: &Hunt) -> Result<bool, Problem> {
     pool.run(work, |number, report| {
         search().take_in(number, &report);
         tally.take_in(&report);
-        let kept = failures.take_in(&report);
-        if matches!(kept, Ok(true)) && !hunt.json {
-            progress.note(failures.last_kept());
-        }
-
-        problem = kept.err();
+        let can_go_on = failures.take_in(&report, &progress);
         let reported = format!("{} seeds, {} failed", tally.runs, failures.len());
         progress.at(progress.elapsed().as_secs(), reported);
-        problem.is_none()
+        can_go_on
     })?;
 
     progress.clear();
-    if let Some(error) = problem {
-        return Err(format!("a failure cannot be saved: {error}").into());
-    }
+    failures.check_saved()?;
 
     let varied = search().varied();
     let marks = unreached(&root(), &tally)?;
@@ -129,9 +110,6 @@ fn print_summary(
     let hours_an_hour = virtual_seconds as f64 / seconds;
 
     if hunt.json {
-        let sums = tally
-            .iter()
-            .map(|(name, sum, runs)| (name.to_owned(), json!({ "sum": sum, "runs": runs })));
         let summary = json!({
             "from": from,
             "runs": tally.runs,
@@ -141,7 +119,7 @@ fn print_summary(
             "simulated_hours_per_hour": hours_an_hour,
             "failures": failures.json(),
             "marks": marks,
-            "sums": sums.collect::<serde_json::Map<_, _>>(),
+            "sums": super::run::sums_json(tally),
         });
         say!("{summary}");
         return;

@@ -25,7 +25,7 @@ mod short_form;
 mod shrink;
 mod test;
 
-use std::process::{Command as Process, ExitCode};
+use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
@@ -165,15 +165,8 @@ fn jobs(requested: Option<usize>) -> usize {
 
 /// The output of git in the repository; `None` if it fails.
 fn git(arguments: &[&str]) -> Option<String> {
-    let output = Process::new("git")
-        .args(arguments)
-        .current_dir(root())
-        .output()
-        .ok()?;
-    if !output.status.success() {
-        return None;
-    }
-    Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    let output = crate::museum::git(&root(), arguments).ok()?;
+    Some(output.trim().to_owned())
 }
 
 /// The current commit, with `+` if there are changes; `unknown` outside a repository.

@@ -1,7 +1,6 @@
 //! `sim mutants`: makes small automatic changes to a copy of the product, and reports which of them
 //! the tests and the simulator find.
 
-use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -173,7 +172,7 @@ fn folder_name(root: &Path, choice: &Choice) -> Result<String, String> {
     let call = commit.ends_with('+').then(std::time::SystemTime::now);
     let mut identity = format!("{choice:?} {call:?}");
 
-    let ask = |words: &[&str]| git(root, words.iter().map(OsStr::new));
+    let ask = |words: &[&str]| git(root, words);
     for tests in ["tests", "scenarios/*.txt"] {
         identity += &ask(&["ls-files", "--stage", "--", tests])?;
         identity += &ask(&["diff-files", "--binary", "--", tests])?;

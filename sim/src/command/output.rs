@@ -10,6 +10,7 @@ use indicatif::{ProgressDrawTarget, ProgressStyle};
 pub(super) struct ProgressBar {
     bar: indicatif::ProgressBar,
     begun: Instant,
+    is_quiet: bool,
 }
 
 impl ProgressBar {
@@ -31,6 +32,7 @@ impl ProgressBar {
         ProgressBar {
             bar,
             begun: Instant::now(),
+            is_quiet: quiet,
         }
     }
 
@@ -48,7 +50,9 @@ impl ProgressBar {
     /// Prints a line above the bar immediately, so that it is seen even if the command is
     /// interrupted.
     pub(super) fn note(&self, text: impl Display) {
-        self.bar.suspend(|| eprintln!("{text}"));
+        if !self.is_quiet {
+            self.bar.suspend(|| eprintln!("{text}"));
+        }
     }
 
     /// Removes the bar.

@@ -14,7 +14,7 @@ use super::{Problem, commit, jobs, overview, program, root};
 use crate::campaign::{Pool, Report, Request, Settings, Tally, floors, marks};
 use crate::checkout;
 use crate::draw::Focus;
-use crate::scenario::nearest;
+use crate::plan::nearest;
 
 /// The fields of the last line of `--control`, each with the sum that it shows.
 const CONTROL_COUNTS: [(&str, &str); 10] = [
@@ -100,7 +100,6 @@ pub(super) fn run_and_watch(run: &Run, watch: &mut dyn FnMut(&Report)) -> Result
     let mut tally = Tally::default();
     let mut by_size = BySize::new();
     let mut results = Vec::new();
-    let mut problem = None;
     let progress = ProgressBar::new(run.seeds, "seeds", run.json);
 
     let work = (0..run.seeds).map(|number| Request {
@@ -117,21 +116,13 @@ pub(super) fn run_and_watch(run: &Run, watch: &mut dyn FnMut(&Report)) -> Result
             results.push(result(&report, drawing));
         }
 
-        let kept = failures.take_in(&report);
-        let failed = matches!(kept, Ok(true));
-        if failed && !run.json {
-            progress.note(failures.last_kept());
-        }
-
-        problem = kept.err();
+        let can_go_on = failures.take_in(&report, &progress);
         progress.at(tally.runs, format!("{} failed", failures.len()));
-        problem.is_none() && !(run.first && failed)
+        can_go_on && !(run.first && report.broken.is_some())
     })?;
 
     progress.clear();
-    if let Some(error) = problem {
-        return Err(format!("a failure cannot be saved: {error}").into());
-    }
+    failures.check_saved()?;
 
     let floors = match floor_settings {
         Some(settings) => floors_of(&settings, &tally, &by_size, drawing),
@@ -167,7 +158,7 @@ pub(super) fn check_rule(only: Option<&str>) -> Result<(), Problem> {
         return Ok(());
     }
 
-    let meant = match nearest(only, known.iter().copied()) {
+    let meant = match nearest(only, &known) {
         Some(rule) => format!("did you mean `{rule}`? "),
         None => String::new(),
     };
@@ -232,17 +223,19 @@ fn summary(
             "holds": floor.holds(),
         })
     });
-    let sums = tally
-        .iter()
-        .map(|(name, sum, runs)| (name.to_owned(), json!({ "sum": sum, "runs": runs })));
 
     json!({
         "runs": tally.runs,
         "failures": failures.json(),
         "floors": floors.collect::<Vec<_>>(),
-        "sums": sums.collect::<serde_json::Map<_, _>>(),
+        "sums": sums_json(tally),
         "results": results,
     })
+}
+
+pub(super) fn sums_json(tally: &Tally) -> Value {
+    let entry = |(name, sum, runs)| (name, json!({ "sum": sum, "runs": runs }));
+    tally.iter().map(entry).collect()
 }
 
 fn print(

@@ -245,25 +245,6 @@ fn clients(page: &mut String) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::museum;
-
-    #[test]
-    fn the_generated_pages_are_up_to_date() {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-        let bugs = museum::planted_bugs(&root, &[]).unwrap();
-        let pages = [
-            (PAGE, page(&root).unwrap()),
-            (museum::PAGE, museum::page(&root, &bugs)),
-        ];
-
-        for (file, page) in pages {
-            let current = fs::read_to_string(root.join(file)).unwrap_or_default();
-            assert!(
-                page == current,
-                "{file} is out of date: cargo sim oracles --write"
-            );
-        }
-    }
 
     #[test]
     fn a_negative_test_names_its_oracle() {

@@ -2,12 +2,12 @@
 //! themselves are never changed, and the copy never keeps a bug.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ffi::OsStr;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use milena_world::digest;
+use walkdir::WalkDir;
 
 use super::{PlantedBug, git};
 
@@ -169,7 +169,7 @@ pub(crate) fn copy_with_changes(
         "-z",
     ];
 
-    let listed = git(root, options.iter().map(OsStr::new))?;
+    let listed = git(root, &options)?;
     let files: BTreeSet<&str> = listed.split('\0').filter(|file| !file.is_empty()).collect();
     for file in &files {
         let from = root.join(file);
@@ -189,27 +189,12 @@ pub(crate) fn copy_with_changes(
         written.map_err(|error| format!("{}: {error}", to.display()))?;
     }
 
-    remove_others(root, tree, tree, &files)
-}
-
-/// Removes files from the copy that the sources do not have.
-fn remove_others(
-    root: &Path,
-    tree: &Path,
-    folder: &Path,
-    files: &BTreeSet<&str>,
-) -> Result<(), String> {
-    let entries = fs::read_dir(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
-    for path in entries.flatten().map(|entry| entry.path()) {
-        let name = path
-            .strip_prefix(tree)
-            .unwrap_or(&path)
-            .to_string_lossy()
-            .into_owned();
-
-        if path.is_dir() {
-            remove_others(root, tree, &path, files)?;
-        } else if !files.contains(name.as_str()) || !root.join(&name).is_file() {
+    // Files that the sources do not have are removed from the copy.
+    for entry in WalkDir::new(tree) {
+        let path = entry.map_err(|error| error.to_string())?.into_path();
+        let name = path.strip_prefix(tree).unwrap_or(&path);
+        let is_source = files.contains(&*name.to_string_lossy()) && root.join(name).is_file();
+        if !is_source && !path.is_dir() {
             fs::remove_file(&path).map_err(|error| format!("{}: {error}", path.display()))?;
         }
     }

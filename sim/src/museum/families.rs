@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use super::measure::{EXPLORED, Progress, search_with};
+use super::measure::{EXPLORED, Progress, search};
 use super::record::range_from;
 use super::{PlantedBug, RANGES, simulator};
 use crate::campaign::Pool;
@@ -82,11 +82,11 @@ fn measure(
     families: &[String],
     report: &mut impl FnMut(Progress<'_>),
 ) -> Result<FamilySet, String> {
-    let mut search = |pool: &mut Pool, families: &[String], within: u64| {
+    let mut search_all = |pool: &mut Pool, families: &[String], within: u64| {
         let mut found = Vec::new();
         for number in 0..TRIED {
             let from = range_from(RANGES + EXPLORED + number);
-            let hit = search_with(pool, bug, (from, within), Some(families))?;
+            let hit = search(pool, bug, (from, within), Some(families))?;
             found.push(hit.map(|(seeds, _)| seeds));
             report(Progress::Done(number + 1, TRIED));
         }
@@ -94,7 +94,7 @@ fn measure(
         Ok::<_, String>(found)
     };
 
-    let found = search(pool, families, bug.seeds)?;
+    let found = search_all(pool, families, bug.seeds)?;
     let most = found.iter().flatten().max().copied().unwrap_or(0);
     let within = most.clamp(WITHOUT_MIN, bug.seeds.max(WITHOUT_MIN));
 
@@ -105,7 +105,7 @@ fn measure(
             .filter(|other| *other != family)
             .cloned()
             .collect();
-        let found = search(pool, &others, within)?.iter().flatten().count() as u64;
+        let found = search_all(pool, &others, within)?.iter().flatten().count() as u64;
         without.push((family.clone(), found));
     }
 

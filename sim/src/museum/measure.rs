@@ -26,44 +26,21 @@ pub enum Progress<'a> {
     Range(&'a Record),
 }
 
-/// The runs that search for `bug` in `count` seeds from `from` on. `families` limits the faults to
-/// these families.
-fn requests(
+/// The first of `count` seeds from `from` on with which the bug's check fails, by its number from 1.
+/// `families` limits the faults to these families.
+pub(super) fn search(
+    pool: &mut Pool,
     bug: &PlantedBug,
     (from, count): (u64, u64),
     families: Option<&[String]>,
-) -> impl Iterator<Item = Request> + Send + use<> {
-    let only = Some(bug.check.clone());
-    let families = families.map(<[String]>::to_vec);
-    let bug = bug.clone();
-    (from..from + count).map(move |seed| Request {
-        only: only.clone(),
-        families: families.clone(),
+) -> Result<Option<(u64, Report)>, String> {
+    let requests = (from..from + count).map(|seed| Request {
+        only: Some(bug.check.clone()),
+        families: families.map(<[String]>::to_vec),
         ..bug.request(seed)
-    })
-}
-
-/// The first seed of a range with which the bug's check fails, by its number from 1.
-fn search(
-    pool: &mut Pool,
-    bug: &PlantedBug,
-    range: (u64, u64),
-) -> Result<Option<(u64, Report)>, String> {
-    search_with(pool, bug, range, None)
-}
-
-/// As `search`, with faults of `families` only.
-pub(super) fn search_with(
-    pool: &mut Pool,
-    bug: &PlantedBug,
-    range: (u64, u64),
-    families: Option<&[String]>,
-) -> Result<Option<(u64, Report)>, String> {
-    let found = pool
-        .first(requests(bug, range, families), |report| {
-            bug.is_found_by(report)
-        })
-        .map_err(|error| error.to_string())?;
+    });
+    let found = pool.first(requests, |report| bug.is_found_by(report));
+    let found = found.map_err(|error| error.to_string())?;
     Ok(found.map(|(number, report)| (number as u64 + 1, report)))
 }
 
@@ -71,7 +48,7 @@ pub(super) fn search_with(
 pub fn find(root: &Path, bug: &PlantedBug, commit: &str, jobs: usize) -> Result<String, String> {
     let mut pool = Pool::of(&simulator(root, bug, commit)?, jobs);
     let from = range_from(0);
-    let Some((seeds, report)) = search(&mut pool, bug, (from, bug.seeds))? else {
+    let Some((seeds, report)) = search(&mut pool, bug, (from, bug.seeds), None)? else {
         return Err(format!("not found within {} seeds", bug.seeds));
     };
 
@@ -107,7 +84,7 @@ pub fn explore(
 
     let mut all = Vec::new();
     for number in 0..EXPLORED {
-        let found = search(&mut pool, bug, (range_from(RANGES + number), count))?;
+        let found = search(&mut pool, bug, (range_from(RANGES + number), count), None)?;
         all.push(found.map(|(seeds, _)| seeds));
         report(Progress::Done(number + 1, EXPLORED));
     }
@@ -180,7 +157,7 @@ fn search_ranges(
 ) -> Result<(), String> {
     let known = record.found_after.len() as u64;
     for number in known..RANGES.min(known.saturating_add(most)) {
-        let found = search(pool, bug, (range_from(number), bug.seeds))?;
+        let found = search(pool, bug, (range_from(number), bug.seeds), None)?;
         record
             .found_after
             .push(found.as_ref().map(|(seeds, _)| *seeds));

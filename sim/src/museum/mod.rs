@@ -10,7 +10,6 @@ mod record;
 mod table;
 
 use std::collections::BTreeSet;
-use std::ffi::OsStr;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -175,12 +174,9 @@ pub fn check(root: &Path, bug: &PlantedBug) -> Result<(), String> {
 /// The files that changed in the last commit or since.
 pub fn changed_files(root: &Path) -> Result<BTreeSet<String>, String> {
     // the first commit has no parent
-    let parent = git(
-        root,
-        ["rev-parse", "--verify", "--quiet", "HEAD~1"].map(OsStr::new),
-    );
+    let parent = git(root, &["rev-parse", "--verify", "--quiet", "HEAD~1"]);
     let since = if parent.is_ok() { "HEAD~1" } else { "HEAD" };
-    let changed = git(root, ["diff", "--name-only", since].map(OsStr::new))?;
+    let changed = git(root, &["diff", "--name-only", since])?;
     Ok(changed.lines().map(str::to_owned).collect())
 }
 
@@ -199,24 +195,13 @@ pub fn sources(root: &Path) -> Result<String, String> {
         ":(exclude)sim/src/command",
     ];
 
-    let ask = |what: &[&str]| git(root, what.iter().chain(&SOURCES).map(OsStr::new));
+    let ask = |what: &[&str]| git(root, &[what, &SOURCES].concat());
     let commit = ask(&["log", "-1", "--format=%h", "--abbrev=12"])?;
     let is_changed = !ask(&["status", "--porcelain"])?.is_empty();
     let suffix = if is_changed { "+" } else { "" };
     Ok(format!("{}{suffix}", commit.trim()))
 }
 
-pub(crate) fn git<'a>(
-    root: &Path,
-    arguments: impl IntoIterator<Item = &'a OsStr>,
-) -> Result<String, String> {
-    let output = Command::new("git")
-        .args(arguments)
-        .current_dir(root)
-        .output();
-    let output = output.map_err(|error| format!("git cannot be run: {error}"))?;
-    if !output.status.success() {
-        return Err(String::from_utf8_lossy(&output.stderr).trim().to_owned());
-    }
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+pub(crate) fn git(root: &Path, arguments: &[&str]) -> Result<String, String> {
+    copy::run(Command::new("git").args(arguments).current_dir(root), "git")
 }

@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use walkdir::WalkDir;
+
 /// One line of a block.
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Line {
@@ -67,8 +69,7 @@ impl Patch {
     pub fn apply(&self, root: &Path) -> Result<BTreeMap<PathBuf, String>, String> {
         let mut changed = BTreeMap::new();
         for block in &self.0 {
-            let mut sources = BTreeMap::new();
-            read_sources(&root.join(&block.folder), &mut sources)?;
+            let mut sources = read_sources(&root.join(&block.folder))?;
             // A block sees what the blocks before it have changed.
             sources.extend(changed.clone());
             let (file, text) = block
@@ -82,20 +83,18 @@ impl Patch {
 }
 
 /// Reads all Rust files under `folder`.
-fn read_sources(folder: &Path, sources: &mut BTreeMap<PathBuf, String>) -> Result<(), String> {
-    let failed = |path: &Path, error| format!("{}: {error}", path.display());
-    let entries = fs::read_dir(folder).map_err(|error| failed(folder, error))?;
-    for entry in entries.flatten() {
-        let path = entry.path();
-        if path.is_dir() {
-            read_sources(&path, sources)?;
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            let text = fs::read_to_string(&path).map_err(|error| failed(&path, error))?;
+fn read_sources(folder: &Path) -> Result<BTreeMap<PathBuf, String>, String> {
+    let mut sources = BTreeMap::new();
+    for entry in WalkDir::new(folder) {
+        let path = entry.map_err(|error| error.to_string())?.into_path();
+        if path.extension().is_some_and(|extension| extension == "rs") {
+            let failed = |error| format!("{}: {error}", path.display());
+            let text = fs::read_to_string(&path).map_err(failed)?;
             sources.insert(path, text);
         }
     }
 
-    Ok(())
+    Ok(sources)
 }
 
 impl Block {

@@ -1,7 +1,6 @@
 //! The lines of the working tree that differ from a commit.
 
 use std::collections::BTreeMap;
-use std::ffi::OsStr;
 use std::ops::Range;
 use std::path::Path;
 
@@ -13,7 +12,7 @@ pub(super) struct Changes(BTreeMap<String, Vec<Range<usize>>>);
 
 impl Changes {
     pub(super) fn since(root: &Path, commit: &str) -> Result<Changes, String> {
-        let ask = |words: &[&str]| git(root, words.iter().map(OsStr::new));
+        let ask = |words: &[&str]| git(root, words);
         let mut lines: BTreeMap<String, Vec<Range<usize>>> = BTreeMap::new();
 
         // Unlike `git diff`, this command ignores the user's settings for colours and prefixes.

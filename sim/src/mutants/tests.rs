@@ -185,11 +185,7 @@ fn a_mutant_counts_for_the_first_stage_whose_test_fails_twice() {
         test("src/rules/example", "own", &ids[..1], "false"),
     ];
 
-    let exam = Exam {
-        budget: Duration::from_secs(60),
-    };
-    exam.run(&mut sample, &folder, &folder, 3, |_| Ok(()))
-        .unwrap();
+    examine(&mut sample, &folder, 3).unwrap();
     assert!(folder.join("sim/failed-once").exists());
     fs::remove_dir_all(folder).unwrap();
 
@@ -216,12 +212,7 @@ fn a_test_that_breaks_after_its_survey_finds_no_mutant() {
     );
     sample.tests = vec![Test::new("", &["sh", "-c", &script], "once")];
 
-    let exam = Exam {
-        budget: Duration::from_secs(60),
-    };
-    let error = exam
-        .run(&mut sample, &folder, &folder, 1, |_| Ok(()))
-        .unwrap_err();
+    let error = examine(&mut sample, &folder, 1).unwrap_err();
     assert!(error.contains("now fails without a mutant"), "{error}");
     fs::remove_dir_all(folder).unwrap();
 }
@@ -323,6 +314,11 @@ fn scripted_sample() -> Sample {
         marks,
         ..Sample::default()
     }
+}
+
+fn examine(sample: &mut Sample, folder: &Path, jobs: usize) -> Result<(), String> {
+    let budget = Duration::from_secs(60);
+    Exam { budget }.run(sample, folder, folder, jobs, |_| Ok(()))
 }
 
 /// Searches for 15 CPU seconds, and returns the report.

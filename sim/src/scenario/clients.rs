@@ -1,11 +1,10 @@
 //! Client commands. Each runs on the client's machine with real connections.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use milena_client::{
-    Acks, Delivered, FetchOptions, Isolation, NewTopic, OffsetSpec, ProduceError, Producer,
-    ProducerConfig, ProducerRecord, Record, RecordBatch,
+    Acks, Client, ClientError, Delivered, FetchOptions, Isolation, NewTopic, OffsetSpec,
+    ProduceError, Producer, ProducerConfig, ProducerRecord, Record, RecordBatch,
 };
 use milena_runtime::{Lane, Runtime};
 use milena_types::{ErrorCode, NodeId, Offset, TopicName, TopicPartition};
@@ -27,7 +26,7 @@ const CLIENT: &str = "c1";
 /// The longest value.
 const PAD_MAX: usize = 100_000;
 
-pub(super) fn client_name(command: &Command) -> String {
+fn client_name(command: &Command) -> String {
     command.get("client", CLIENT.to_owned())
 }
 
@@ -37,7 +36,7 @@ pub(super) fn failed(error: &impl std::fmt::Display) -> String {
 }
 
 /// Runs `call` on the machine of the client `name`.
-pub(super) async fn run_on<T: Send + 'static>(
+async fn run_on<T: Send + 'static>(
     cluster: &mut ScenarioCluster,
     name: &str,
     call: impl Future<Output = T> + Send + 'static,
@@ -46,9 +45,22 @@ pub(super) async fn run_on<T: Send + 'static>(
     node.run(|_| call).await.expect("clients never go down")
 }
 
-pub(super) async fn create_topic(cluster: &mut ScenarioCluster, command: &Command) -> Output {
+/// Runs `call` as the client of `command`. Its text or its error is the output.
+pub(super) async fn ask<Fut>(
+    cluster: &mut ScenarioCluster,
+    command: &Command,
+    call: impl FnOnce(Client) -> Fut,
+) -> Output
+where
+    Fut: Future<Output = Result<String, ClientError>> + Send + 'static,
+{
     let name = client_name(command);
-    let client = cluster.client(&name);
+    let call = call(cluster.client(&name));
+    let answer = run_on(cluster, &name, call).await;
+    Ok(answer.unwrap_or_else(|error| failed(&error)))
+}
+
+pub(super) async fn create_topic(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let partitions = command.get("partitions", 1);
     let replicas = command.get("replicas", cluster.servers.len().clamp(1, REPLICAS_USUAL));
     let mut topic = NewTopic::new(command.word(0), partitions, replicas as i16);
@@ -63,33 +75,19 @@ pub(super) async fn create_topic(cluster: &mut ScenarioCluster, command: &Comman
     let made = format!("{} has {partitions} partition{plural}", command.word(0));
     if let Some(nodes) = command.keys.get("on") {
         let request = with_placement(&topic, &cluster.ids(nodes.split(','))?);
-        let call = async move {
-            let connection = client.any_connection().await?;
-            Ok::<_, milena_client::ClientError>(connection.call(&request).await?)
+        let call = async move |client: Client| {
+            let response = client.any_connection().await?.call(&request).await?;
+            let refused = response.topics.iter().find(|topic| topic.error_code != 0);
+            Ok(refused.map_or(made, |topic| failed(&code_name(topic.error_code))))
         };
-
-        return Ok(match run_on(cluster, &name, call).await {
-            Ok(response) => match response.topics.iter().find(|topic| topic.error_code != 0) {
-                Some(refused) => failed(&code_name(refused.error_code)),
-                None => made,
-            },
-            Err(error) => failed(&error),
-        });
+        return ask(cluster, command, call).await;
     }
 
-    let call = async move { client.create_topics(&[topic]).await };
-    let results = match run_on(cluster, &name, call).await {
-        Ok(results) => results,
-        Err(error) => return Ok(failed(&error)),
+    let call = async move |client: Client| match client.create_topics(&[topic]).await?.pop() {
+        Some(created) => created.result.map(|_| made),
+        None => Ok("no answer".to_owned()),
     };
-    let Some(created) = results.into_iter().next() else {
-        return Ok("no answer".to_owned());
-    };
-    if let Err(error) = created.result {
-        return Ok(failed(&error));
-    }
-
-    Ok(made)
+    ask(cluster, command, call).await
 }
 
 /// A request for `topic` with a replica on each of `nodes`. They lead its partitions in turn.
@@ -129,26 +127,20 @@ fn with_placement(topic: &NewTopic, nodes: &[NodeId]) -> CreateTopicsRequest {
 }
 
 pub(super) async fn delete_topic(cluster: &mut ScenarioCluster, command: &Command) -> Output {
-    let name = client_name(command);
-    let client = cluster.client(&name);
     let topic = match TopicName::new(command.word(0)) {
         Ok(topic) => topic,
         Err(error) => return Ok(failed(&error)),
     };
 
-    let call = async move {
-        let deleted = client.delete_topics(&[topic]).await?;
-        deleted.into_iter().try_for_each(|topic| topic.result)
+    let call = async move |client: Client| {
+        let deleted = client.delete_topics(std::slice::from_ref(&topic)).await?;
+        deleted.into_iter().try_for_each(|topic| topic.result)?;
+        Ok(format!("{topic} is deleted"))
     };
-    Ok(match run_on(cluster, &name, call).await {
-        Ok(()) => format!("{} is deleted", command.word(0)),
-        Err(error) => failed(&error),
-    })
+    ask(cluster, command, call).await
 }
 
 pub(super) async fn delete_records(cluster: &mut ScenarioCluster, command: &Command) -> Output {
-    let name = client_name(command);
-    let client = cluster.client(&name);
     let tp = partition(command.word(0)).expect("checked when it was read");
 
     let part = DeleteRecordsPartition {
@@ -167,7 +159,7 @@ pub(super) async fn delete_records(cluster: &mut ScenarioCluster, command: &Comm
         ..Default::default()
     };
 
-    let call = async move {
+    let call = async move |client: Client| {
         let partitions = std::slice::from_ref(&tp);
         client.refresh_metadata(partitions).await?;
         let (leaders, _) = client.leaders(partitions).await;
@@ -177,19 +169,16 @@ pub(super) async fn delete_records(cluster: &mut ScenarioCluster, command: &Comm
             Some(leader) => client.connection(*leader).await?,
             None => client.any_connection().await?,
         };
-        Ok::<_, milena_client::ClientError>(connection.call(&request).await?)
-    };
-    let response = match run_on(cluster, &name, call).await {
-        Ok(response) => response,
-        Err(error) => return Ok(failed(&error)),
-    };
+        let response = connection.call(&request).await?;
 
-    let topic = response.topics.first();
-    Ok(match topic.and_then(|topic| topic.partitions.first()) {
-        None => "no answer".to_owned(),
-        Some(part) if part.error_code != 0 => failed(&code_name(part.error_code)),
-        Some(part) => format!("{} begins at {}", command.word(0), part.low_watermark),
-    })
+        let topic = response.topics.first();
+        Ok(match topic.and_then(|topic| topic.partitions.first()) {
+            None => "no answer".to_owned(),
+            Some(part) if part.error_code != 0 => failed(&code_name(part.error_code)),
+            Some(part) => format!("{tp} begins at {}", part.low_watermark),
+        })
+    };
+    ask(cluster, command, call).await
 }
 
 fn code_name(code: i16) -> String {
@@ -198,39 +187,34 @@ fn code_name(code: i16) -> String {
 }
 
 pub(super) async fn describe(cluster: &mut ScenarioCluster, command: &Command) -> Output {
-    let name = client_name(command);
-    let client = cluster.client(&name);
     let wanted = command
         .words
         .first()
         .and_then(|topic| TopicName::new(topic).ok());
-    let call = async move {
-        match wanted {
-            Some(topic) => client.describe_topics(&[topic]).await,
-            None => client.list_topics().await,
-        }
-    };
-    let metadata = match run_on(cluster, &name, call).await {
-        Ok(metadata) => metadata,
-        Err(error) => return Ok(failed(&error)),
-    };
+    let call = async move |client: Client| {
+        let metadata = match wanted {
+            Some(topic) => client.describe_topics(&[topic]).await?,
+            None => client.list_topics().await?,
+        };
 
-    let mut lines = Vec::new();
-    for (id, address) in &metadata.brokers {
-        lines.push(format!("broker {id} at {address}"));
-    }
-    for (name, topic) in &metadata.topics {
-        for (index, part) in &topic.partitions {
-            let leader = part.leader;
-            let epoch = part.leader_epoch;
-            lines.push(format!(
-                "{name}-{index}: leader {leader} in epoch {epoch}, replicas {}, in sync {}",
-                ids(&part.replicas),
-                ids(&part.isr)
-            ));
+        let mut lines = Vec::new();
+        for (id, address) in &metadata.brokers {
+            lines.push(format!("broker {id} at {address}"));
         }
-    }
-    Ok(lines.join("\n"))
+        for (name, topic) in &metadata.topics {
+            for (index, part) in &topic.partitions {
+                let leader = part.leader;
+                let epoch = part.leader_epoch;
+                lines.push(format!(
+                    "{name}-{index}: leader {leader} in epoch {epoch}, replicas {}, in sync {}",
+                    ids(&part.replicas),
+                    ids(&part.isr)
+                ));
+            }
+        }
+        Ok(lines.join("\n"))
+    };
+    ask(cluster, command, call).await
 }
 
 /// Node ids with commas between them.
@@ -427,10 +411,8 @@ pub(super) async fn fetch(cluster: &mut ScenarioCluster, command: &Command) -> O
     let node = cluster.client_node(&name);
     let topic = tp.topic.clone();
     let index = tp.partition;
-    let fetched = node
-        .run(|_| async move { client.fetch(&topic, index, from, &options).await })
-        .await;
-    let fetched = match fetched.expect("clients never go down") {
+    let call = async move { client.fetch(&topic, index, from, &options).await };
+    let fetched = match run_on(cluster, &name, call).await {
         Ok(fetched) => fetched,
         Err(error) => return Ok(failed(&error)),
     };
@@ -487,7 +469,7 @@ pub(super) async fn offsets(cluster: &mut ScenarioCluster, command: &Command) ->
         ("earliest", OffsetSpec::Earliest),
         ("latest", OffsetSpec::Latest),
     ] {
-        let client = Arc::new(cluster.client(&name));
+        let client = cluster.client(&name);
         let tp = tp.clone();
         let call = async move {
             client

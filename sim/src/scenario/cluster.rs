@@ -8,7 +8,7 @@ use std::time::Duration;
 use milena_broker::Broker;
 use milena_client::{Acks, Client, ClientConfig, HostPort, Producer, ProducerConfig};
 use milena_config::{ConfigError, Origin, ServerConfig, Setting, Settings, parse_properties};
-use milena_types::{LeaderEpoch, NodeId, PartitionIndex, TopicName, TopicPartition};
+use milena_types::{LeaderEpoch, NodeId, Offset, PartitionIndex, TopicName, TopicPartition};
 use milena_world::{DiskControl, Node, World, digest};
 
 use super::orders::Application;
@@ -61,6 +61,14 @@ pub(super) struct Server {
     pub is_stopping: bool,
 }
 
+/// A partition according to the broker.
+pub(super) struct PartitionState {
+    pub log_start: Offset,
+    pub log_end: Offset,
+    pub high_watermark: Offset,
+    pub leader_epoch: LeaderEpoch,
+}
+
 impl ScenarioCluster {
     /// A judged cluster for `commands`. None of its nodes runs yet.
     pub fn new(world: &World, commands: &[Command]) -> ScenarioCluster {
@@ -106,7 +114,8 @@ impl ScenarioCluster {
     pub async fn leader(&self, tp: &TopicPartition) -> Option<&Server> {
         let mut leaders = Vec::new();
         for server in self.servers.values() {
-            leaders.extend(server.leads(tp).await.map(|epoch| (epoch, server)));
+            let state = server.partition_state(tp).await;
+            leaders.extend(state.map(|state| (state.leader_epoch, server)));
         }
         let newest = leaders.into_iter().max_by_key(|(epoch, _)| *epoch);
         newest.map(|(_, server)| server)
@@ -308,13 +317,21 @@ impl Server {
         self.broker().is_some()
     }
 
-    /// The epoch in which this node believes that it leads `tp`.
-    pub async fn leads(&self, tp: &TopicPartition) -> Option<LeaderEpoch> {
-        let snapshot = self.broker()?.snapshot().await;
+    /// Fails with a text for the output of a command, unless this node believes that it leads `tp`.
+    pub async fn partition_state(&self, tp: &TopicPartition) -> Result<PartitionState, String> {
+        let broker = self.broker().ok_or("the node does not serve")?;
+        let snapshot = broker.snapshot().await;
         let found = snapshot.by_name(tp.topic.as_str(), tp.partition.get());
-        let (partition, _) = found.ok()?;
-        let readable = partition.readable(LeaderEpoch(-1)).await.ok()?;
-        Some(readable.leader_epoch)
+        let (partition, _) = found.map_err(|code| code.name())?;
+        let readable = partition.readable(LeaderEpoch(-1)).await;
+        let readable = readable.map_err(|code| code.name())?;
+
+        Ok(PartitionState {
+            log_start: readable.view.log_start_offset.offset(),
+            log_end: readable.view.log_end_offset.offset(),
+            high_watermark: readable.high_watermark.offset(),
+            leader_epoch: readable.leader_epoch,
+        })
     }
 
     pub fn broker(&self) -> Option<Arc<Broker>> {

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use milena_client::{
-    Assignor, Consumer, ConsumerConfig, ConsumerEvent, GroupProtocol, OffsetReset,
+    Assignor, Client, Consumer, ConsumerConfig, ConsumerEvent, GroupProtocol, OffsetReset,
 };
 use milena_runtime::select;
 use milena_types::TopicPartition;
 
 use super::applications;
-use super::clients::{client_name, failed, record_lines, run_on};
-use super::cluster::{Failed, Output, ScenarioCluster};
+use super::clients::{ask, failed, record_lines};
+use super::cluster::{Output, ScenarioCluster};
 use super::orders::{Orders, Role};
 use super::words::Command;
 
@@ -136,36 +136,30 @@ pub(super) async fn poll(cluster: &mut ScenarioCluster, command: &Command) -> Ou
 
 /// The state of a group, its members' partitions, and its committed offsets.
 pub(super) async fn show(cluster: &mut ScenarioCluster, command: &Command) -> Output {
-    let name = client_name(command);
-    let client = cluster.client(&name);
-    let group = command.word(1).to_owned();
-    let call = async move {
-        let groups = [group];
+    let groups = [command.word(1).to_owned()];
+    let call = async move |client: Client| {
         let described = client.describe_groups(&groups).await?.pop_first();
         let committed = client.committed_offsets(&groups).await?.pop_first();
-        match described.zip(committed) {
-            Some(((_, described), (_, committed))) => Ok(Some((described?, committed?))),
-            None => Ok::<_, milena_client::ClientError>(None),
-        }
-    };
-    let (mut group, committed) = match run_on(cluster, &name, call).await {
-        Ok(answer) => answer.ok_or_else(|| Failed("no answer".to_owned()))?,
-        Err(error) => return Ok(failed(&error)),
-    };
-
-    let mut lines = vec![format!("{}, {} protocol", group.state, group.group_type)];
-    group.members.sort_by(|a, b| a.client_id.cmp(&b.client_id));
-    for member in &group.members {
-        let partitions = listed(member.assignment.iter().flatten());
-        let partitions = if partitions.is_empty() {
-            "nothing"
-        } else {
-            &partitions
+        let Some(((_, group), (_, committed))) = described.zip(committed) else {
+            return Ok("no answer".to_owned());
         };
-        lines.push(format!("{} has {partitions}", member.client_id));
-    }
-    for (partition, committed) in &committed {
-        lines.push(format!("{partition} is committed at {}", committed.offset));
-    }
-    Ok(lines.join("\n"))
+        let (mut group, committed) = (group?, committed?);
+
+        let mut lines = vec![format!("{}, {} protocol", group.state, group.group_type)];
+        group.members.sort_by(|a, b| a.client_id.cmp(&b.client_id));
+        for member in &group.members {
+            let partitions = listed(member.assignment.iter().flatten());
+            let partitions = if partitions.is_empty() {
+                "nothing"
+            } else {
+                &partitions
+            };
+            lines.push(format!("{} has {partitions}", member.client_id));
+        }
+        for (partition, committed) in &committed {
+            lines.push(format!("{partition} is committed at {}", committed.offset));
+        }
+        Ok(lines.join("\n"))
+    };
+    ask(cluster, command, call).await
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use milena_batch::BatchHeader;
-use milena_types::{LeaderEpoch, Offset, TopicPartition};
+use milena_types::TopicPartition;
 
 use super::cluster::{Failed, Output, ScenarioCluster, Server, partition};
 use super::records::short;
@@ -84,7 +84,7 @@ async fn replicas(cluster: &ScenarioCluster, tp: &TopicPartition) -> String {
             continue;
         }
 
-        let role = match partition_state(server, tp).await {
+        let role = match server.partition_state(tp).await {
             Ok(state) => format!(
                 "leads in epoch {}, high watermark {}",
                 state.leader_epoch, state.high_watermark
@@ -189,35 +189,8 @@ fn files(server: &Server, tp: &TopicPartition) -> String {
     lines.join("\n")
 }
 
-/// A partition according to the broker.
-struct PartitionState {
-    log_start: Offset,
-    log_end: Offset,
-    high_watermark: Offset,
-    leader_epoch: LeaderEpoch,
-}
-
-/// The error is a text for the output of the command.
-async fn partition_state(server: &Server, tp: &TopicPartition) -> Result<PartitionState, String> {
-    let broker = server.broker().ok_or("the node does not serve")?;
-    let snapshot = broker.snapshot().await;
-    let found = snapshot.by_name(tp.topic.as_str(), tp.partition.get());
-    let (partition, _) = found.map_err(|code| code.name().to_owned())?;
-    let readable = partition
-        .readable(LeaderEpoch(-1))
-        .await
-        .map_err(|code| code.name().to_owned())?;
-
-    Ok(PartitionState {
-        log_start: readable.view.log_start_offset.offset(),
-        log_end: readable.view.log_end_offset.offset(),
-        high_watermark: readable.high_watermark.offset(),
-        leader_epoch: readable.leader_epoch,
-    })
-}
-
 async fn high_watermark(server: &Server, tp: &TopicPartition) -> String {
-    let state = match partition_state(server, tp).await {
+    let state = match server.partition_state(tp).await {
         Ok(state) => state,
         Err(why) => return why,
     };
@@ -285,7 +258,7 @@ pub(super) async fn expect(cluster: &mut ScenarioCluster, command: &Command) -> 
         what => {
             let tp = partition(name).expect("checked when it was read");
             let server = node_of(cluster, command, &tp).await?;
-            let state = partition_state(server, &tp).await.map_err(Failed)?;
+            let state = server.partition_state(&tp).await.map_err(Failed)?;
             let found = if what == "log-start" {
                 state.log_start
             } else {

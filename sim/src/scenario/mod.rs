@@ -30,8 +30,6 @@ use milena_world::{Options, Ratio, RunResult, World, run_with};
 pub use file::{Block, Scenario, docs};
 pub use verbs::usage;
 pub use words::SyntaxError;
-#[cfg(feature = "command-line")]
-pub(crate) use words::nearest;
 pub use words::span;
 
 /// The time limit of a scenario in virtual time.

@@ -9,7 +9,7 @@ use milena_client::{
 };
 
 use super::applications;
-use super::clients::{client_name, failed, outcome_line, record_lines, run_on};
+use super::clients::{ask, failed, outcome_line, record_lines};
 use super::cluster::{Failed, Output, ScenarioCluster, partition};
 use super::groups::{listed, with_short_session};
 use super::orders::{Orders, Role};
@@ -137,21 +137,17 @@ async fn consume(
 
 /// The state of a transactional id at its coordinator.
 pub(super) async fn show(cluster: &mut ScenarioCluster, command: &Command) -> Output {
-    let name = client_name(command);
-    let client = cluster.client(&name);
     let id = command.word(1).to_owned();
-    let call = async move { client.describe_transaction(&id).await };
-    let described = match run_on(cluster, &name, call).await {
-        Ok(described) => described,
-        Err(error) => return Ok(failed(&error)),
+    let call = async move |client: Client| {
+        let described = client.describe_transaction(&id).await?;
+        let mut text = format!(
+            "{}, producer {} epoch {}",
+            described.state, described.producer_id, described.producer_epoch
+        );
+        if !described.partitions.is_empty() {
+            text.push_str(&format!(", in {}", listed(&described.partitions)));
+        }
+        Ok(text)
     };
-
-    let mut text = format!(
-        "{}, producer {} epoch {}",
-        described.state, described.producer_id, described.producer_epoch
-    );
-    if !described.partitions.is_empty() {
-        text.push_str(&format!(", in {}", listed(&described.partitions)));
-    }
-    Ok(text)
+    ask(cluster, command, call).await
 }

@@ -6,9 +6,10 @@ use std::future::Future;
 use std::pin::Pin;
 
 use super::cluster::{Output, ScenarioCluster, partition};
-use super::words::{Command, SyntaxError, nearest, span};
+use super::words::{Command, SyntaxError, span};
 use super::{applications, clients, faults, groups, inspect, nodes, replicas, transactions};
 use crate::fault::{Op, Way};
+use crate::plan::nearest;
 use crate::plan::typed::Argument;
 
 /// The form of an argument.
@@ -513,7 +514,7 @@ pub fn usage() -> String {
 pub(super) fn check(command: &Command) -> Result<(), SyntaxError> {
     let Some(verb) = find(&command.verb) else {
         let names: Vec<&str> = VERBS.iter().map(|verb| verb.name).collect();
-        let hint = match nearest(&command.verb, names.iter().copied()) {
+        let hint = match nearest(&command.verb, &names) {
             Some(name) => format!("did you mean `{name}`?"),
             None => format!("there are {}", names.join(", ")),
         };
@@ -563,7 +564,7 @@ pub(super) fn check(command: &Command) -> Result<(), SyntaxError> {
         }
 
         let Some((_, form)) = verb.keys.iter().find(|(known, _)| known == key) else {
-            let near = nearest(key, verb.keys.iter().map(|(key, _)| *key));
+            let near = nearest(key, &Vec::from_iter(verb.keys.iter().map(|(key, _)| *key)));
             let hint = near
                 .map(|key| format!("did you mean `{key}=`?"))
                 .or_else(written);
@@ -623,7 +624,7 @@ fn check_form(form: Form, word: &str) -> Result<(), String> {
         Form::UpTo(most) => format!("a number up to {most}"),
         Form::Span => "a time, such as `20ms`, `5s` or `1h`".to_owned(),
         Form::OneOf(words) => {
-            let near = nearest(word, words.iter().copied())
+            let near = nearest(word, words)
                 .map_or(String::new(), |word| format!(" (did you mean `{word}`?)"));
             format!("one of {}{near}", words.join(", "))
         }

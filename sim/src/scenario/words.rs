@@ -161,14 +161,6 @@ fn split(text: &str) -> Result<Vec<(String, usize)>, String> {
     Ok(parts)
 }
 
-/// The one of `known` that is similar to `word`.
-pub fn nearest<'a>(word: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    let scored = known.map(|candidate| (strsim::levenshtein(word, candidate), candidate));
-    let (distance, candidate) = scored.min()?;
-    let distance_max = (word.len() / 3).max(2);
-    (distance <= distance_max).then_some(candidate)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -182,13 +174,5 @@ mod tests {
         assert_eq!(command.get("key", String::new()), "or not");
         assert_eq!(command.get("acks", String::new()), "all");
         assert!(Command::read(3, r#"produce "quotes"#).is_err());
-    }
-
-    #[test]
-    fn a_similar_word_is_suggested() {
-        let verbs = ["produce", "fetch", "expect"];
-        assert_eq!(nearest("prodce", verbs.into_iter()), Some("produce"));
-        assert_eq!(nearest("exepct", verbs.into_iter()), Some("expect"));
-        assert_eq!(nearest("zebra", verbs.into_iter()), None);
     }
 }

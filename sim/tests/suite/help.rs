@@ -1,4 +1,4 @@
-//! What `sim --help` and the help of each command say.
+//! What `sim --help`, the help of each command and the generated pages say.
 
 use crate::support::sim;
 
@@ -17,4 +17,9 @@ fn the_help_of_every_command() {
     for name in names.take_while(|name| *name != "help") {
         insta::assert_snapshot!(name, sim(&[name, "--help"], 0));
     }
+}
+
+#[test]
+fn the_generated_pages_are_up_to_date() {
+    sim(&["oracles", "--check"], 0);
 }
