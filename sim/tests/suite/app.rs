@@ -1,7 +1,6 @@
 //! Tests of applications as users write them: what fails, what is reported, and what replays.
 
 use std::fs;
-use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -83,10 +82,8 @@ fn a_failure_is_shrunk_saved_and_replayed() {
     assert_eq!((again.hash, again.message), (failure.hash, failure.message));
 
     // The simulator alone lacks the application.
-    let mut sim = Command::new(env!("CARGO_BIN_EXE_sim"));
-    let output = sim.arg("replay").arg(file).output().unwrap();
-    assert!(!output.status.success());
-    assert!(String::from_utf8_lossy(&output.stdout).contains("MILENA_SIM_PLAN=FILE"));
+    let said = crate::support::sim(&["replay", file.to_str().unwrap()], 1);
+    assert!(said.contains("MILENA_SIM_PLAN=FILE"), "{said}");
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! `sim bench`. Its times are virtual, so tests can assert them.
 
-use std::process::{Command, Output};
-
 use serde_json::Value;
+
+use crate::support::sim;
 
 #[test]
 fn a_run_repeats_exactly_and_another_seed_differs() {
@@ -44,7 +44,7 @@ fn a_run_fails_if_it_stays_slow_after_a_pause() {
     let flags = "--sync 10ms -p 1 --batch-records 1 --connections 1 --in-flight 1 --pause 500ms";
     passed(&format!("{flags} --rate 20"));
 
-    let error = failed(&format!("{flags} --rate 75"));
+    let error = bench(&format!("{flags} --rate 75"), 1);
     assert!(error.contains("stayed slow"), "{error}");
 }
 
@@ -62,33 +62,26 @@ fn a_node_with_200_partitions_is_fast_again_after_a_pause() {
 
 #[test]
 fn a_run_that_cannot_work_says_why() {
-    for (flags, expected) in [
-        ("--pause 100ms", "--rate"),
-        ("--pause 1s --rate 100", "a quarter of --duration"),
-        ("--duration 0s", "must not be zero"),
-        ("--disk tape", "nvme, cloud or spinning"),
-        ("--set no.such.key=1", "no.such.key"),
-        ("--data-mb 5", "raise --data-mb"),
+    for (flags, code, expected) in [
+        ("--pause 100ms", 2, "--rate"),
+        ("--pause 1s --rate 100", 1, "a quarter of --duration"),
+        ("--duration 0s", 1, "must not be zero"),
+        ("--disk tape", 2, "nvme, cloud or spinning"),
+        ("--set no.such.key=1", 1, "no.such.key"),
+        ("--data-mb 5", 1, "raise --data-mb"),
     ] {
-        let error = failed(flags);
+        let error = bench(flags, code);
         assert!(error.contains(expected), "{flags}: {error}");
     }
 }
 
-fn bench(flags: &str) -> Output {
-    let mut sim = Command::new(env!("CARGO_BIN_EXE_sim"));
-    sim.args(["bench", "--json"]).args(flags.split(' '));
-    sim.output().unwrap()
+fn bench(flags: &str, code: i32) -> String {
+    sim(
+        &Vec::from_iter(["bench", "--json"].into_iter().chain(flags.split(' '))),
+        code,
+    )
 }
 
 fn passed(flags: &str) -> Value {
-    let output = bench(flags);
-    assert!(output.status.success(), "{flags}: {output:?}");
-    serde_json::from_slice(&output.stdout).unwrap()
-}
-
-fn failed(flags: &str) -> String {
-    let output = bench(flags);
-    assert!(!output.status.success(), "{flags}: {output:?}");
-    String::from_utf8(output.stderr).unwrap()
+    serde_json::from_str(&bench(flags, 0)).unwrap()
 }

@@ -1,32 +1,19 @@
 //! Each companion under faults of its own machine and of its broker. Every plan runs twice, since
 //! a companion must be as repeatable as a node.
 
-use milena_sim::plan::Plan;
-use milena_sim::run::{How, execute};
+use crate::support::{passes_twice, plan};
 
 /// Runs a plan with `lines` in which `instance` is killed. It must pass, and reach `last_step`.
 #[allow(dead_code, reason = "a build may have no companion")]
 fn passes(instance: &str, lines: &str, last_step: &str) {
     let text = format!(
-        "milena-plan form=2\n\
-         world seed=1 safety_ms=5000\n\
+        "world seed=1 safety_ms=5000\n\
          topic\n\
          {lines}\n\
          fault at_us=2000000 kind=kill down_us=300000 machine={instance}\n\
          fault at_us=3500000 kind=kill down_us=300000\n"
     );
-    let plan: Plan = text.parse().unwrap();
-
-    let first = execute(plan.clone(), &How::default());
-    assert_eq!(first.result.failure, None);
-    assert!(
-        first.counts.did.contains_key(last_step),
-        "{:?}",
-        first.counts.did
-    );
-
-    let second = execute(plan, &How::default());
-    assert_eq!(first.result.hash, second.result.hash);
+    passes_twice(plan(&text), &[last_step]);
 }
 
 #[test]
@@ -77,7 +64,10 @@ fn a_query_without_input_is_refused() {
                 world seed=1\n\
                 service kind=sql instances=1\n\
                 act at_us=0 client=0 kind=sql-query query=lookup\n";
-    let error = text.parse::<Plan>().unwrap_err().to_string();
+    let error = text
+        .parse::<milena_sim::plan::Plan>()
+        .unwrap_err()
+        .to_string();
     assert!(error.contains("`kind=sql-query` needs input"), "{error}");
 }
 

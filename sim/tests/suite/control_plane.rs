@@ -1,13 +1,11 @@
 //! The control plane under faults: separate controllers, a change of voters, and clients that keep
 //! the controller busy.
 
-use milena_sim::plan::Plan;
-use milena_sim::run::{How, execute};
+use crate::support::{passes_twice, plan};
 
 /// One controller crashes after the other. Then two of three brokers are down, which stops no
 /// election. Meanwhile a voter is removed and added again.
 const PLAN: &str = "\
-milena-plan form=2
 world seed=1 safety_ms=8000 nodes=3 controllers=3 dynamic_quorum=true last=stop
 knobs broker.heartbeat.interval.ms=200 broker.session.timeout.ms=1000
 topic partitions=2
@@ -24,19 +22,11 @@ fault at_us=7000000 kind=pause us=300000 machine=c0
 
 #[test]
 fn separate_controllers_pass_under_faults_and_two_runs_are_equal() {
-    let plan: Plan = PLAN.parse().unwrap();
-    let first = execute(plan.clone(), &How::default());
-    assert_eq!(first.result.failure, None);
-
-    for what in [
+    let steps = [
         "admin-requests: deleted a topic",
         "admin-requests: got a producer id",
         "voters: one more",
-    ] {
-        assert!(first.counts.did.contains_key(what), "{what}");
-    }
-    assert!(first.counts.looks["topics-agree"] > 20);
-
-    let second = execute(plan, &How::default());
-    assert_eq!(first.result.hash, second.result.hash);
+    ];
+    let outcome = passes_twice(plan(PLAN), &steps);
+    assert!(outcome.counts.looks["topics-agree"] > 20);
 }

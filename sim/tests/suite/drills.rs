@@ -1,7 +1,8 @@
 //! Plans of drills are read and run like all others.
 
 use milena_sim::plan::Plan;
-use milena_sim::run::{How, execute};
+
+use crate::support::passes;
 
 const WORLD: &str = "milena-plan form=2\nworld seed=1\n";
 const DRILL: &str = "act at_us=0 client=0 kind=mirror planned=0 replicated=0 us=1000000\n";
@@ -11,9 +12,7 @@ const SWIZZLE: &str = "fault at_us=1 kind=swizzle client=0 node=4 round=0 site=1
 #[test]
 fn a_plan_runs_its_drill_with_its_faults() {
     let plan = [WORLD, DRILL, FAULT, SWIZZLE].concat().parse().unwrap();
-    let outcome = execute(plan, &How::default());
-
-    assert_eq!(outcome.rule(), None);
+    let outcome = passes(plan, &[]);
     assert_eq!(outcome.counts.did["site-fault"], 1);
     assert_eq!(outcome.counts.did["mirror: went back"], 1);
     assert_eq!(outcome.counts.did["swizzle"], 1);
@@ -26,9 +25,7 @@ fn an_ordinary_plan_mirrors_backs_up_and_recovers_its_cluster() {
                 act at_us=0 client=0 kind=start-mirror faulty=0 replicated=0\n\
                 act at_us=0 client=0 kind=start-backup interval_us=1000000\n\
                 act at_us=0 client=0 kind=recover-quorum lost=0\n";
-    let outcome = execute(text.parse().unwrap(), &How::default());
-
-    assert_eq!(outcome.rule(), None);
+    let outcome = passes(text.parse().unwrap(), &[]);
     assert_eq!(outcome.counts.did["recover-quorum"], 1);
     assert_eq!(outcome.counts.did["compared a partition with its copy"], 2);
 }
@@ -36,9 +33,7 @@ fn an_ordinary_plan_mirrors_backs_up_and_recovers_its_cluster() {
 #[test]
 fn a_backup_without_topics_is_not_restored() {
     let backup = "act at_us=0 client=0 kind=start-backup interval_us=1000000\n";
-    let outcome = execute([WORLD, backup].concat().parse().unwrap(), &How::default());
-
-    assert_eq!(outcome.rule(), None);
+    let outcome = passes([WORLD, backup].concat().parse().unwrap(), &[]);
     assert!(!outcome.counts.did.contains_key("start-backup"));
 }
 

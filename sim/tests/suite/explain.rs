@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
-use milena_sim::run::{How, execute};
 use milena_sim::scenario::{Scenario, play};
 use milena_sim::view::{Explanation, Moment, View};
 use milena_world::Failure;
 
-use crate::support::sim;
+use crate::support::{recorded, sim};
 
 /// A plan that fails without a bug: no record fits into a batch.
 pub const FAILING_PLAN: &str = "\
@@ -101,12 +100,7 @@ fault at_us=2000000 kind=power down_us=1000
 
 #[test]
 fn a_record_is_followed_to_its_send_and_to_the_power_loss() {
-    let how = How {
-        record: true,
-        ..How::default()
-    };
-    let outcome = execute(POWER_LOSS.parse().unwrap(), &how);
-    let view = View::of(&outcome.result.trace);
+    let (_, view) = recorded(POWER_LOSS.parse().unwrap());
     let kinds = |events: &[usize]| -> Vec<&str> {
         let moments = events.iter().map(|index| &view.moments[*index]);
         moments.map(|moment| moment.kind.as_str()).collect()

@@ -7,6 +7,8 @@ use std::path::Path;
 use milena_sim::plan::Plan;
 use milena_sim::run::{How, execute};
 
+use crate::support::{passes, plan};
+
 /// All plans together take minutes, so a test runs one of this many parts.
 const PARTS: usize = 16;
 
@@ -52,26 +54,12 @@ fn run_saved_plans(shift: usize, change: fn(Plan) -> Plan) {
 fn a_clean_stop_stalls_records_briefly_and_a_pause_until_the_failover() {
     let longest_ms = |fault: &str| {
         let text = format!(
-            "milena-plan form=2\nworld seed=1 nodes=3 safety_ms=14000\ntopic partitions=3\n\
+            "world seed=1 nodes=3 safety_ms=14000\ntopic partitions=3\n\
              producer records=280 pause_us=100000 request_ms=500\nfault at_us=5000000 node=1 {fault}\n"
         );
-        let outcome = execute(text.parse().expect("a plan"), &How::default());
-        assert_eq!(outcome.result.failure, None);
-
-        assert!(
-            outcome
-                .counts
-                .did
-                .contains_key("bounded during an outage: a record"),
-            "{fault}"
-        );
-
-        outcome
-            .counts
-            .longest_stall
-            .expect("records waited")
-            .span
-            .as_millis()
+        let outcome = passes(plan(&text), &["bounded during an outage: a record"]);
+        let stall = outcome.counts.longest_stall.expect("records waited");
+        stall.span.as_millis()
     };
     assert!(longest_ms("kind=stop down_us=8000000") < 1_000);
     assert!((2_000..8_000).contains(&longest_ms("kind=pause us=8000000")));
@@ -107,10 +95,8 @@ fn a_log_of_a_replaced_disk_counts_as_lost_on_any_disk() {
     assert!(reaches(plan, "a log that the metadata lists was missing"));
 }
 
-/// Whether a run of `plan`, which must pass, reaches `mark`.
-fn reaches(plan: &str, mark: &str) -> bool {
-    let text = format!("milena-plan form=2\n{plan}\n");
-    let result = execute(text.parse().expect("a plan"), &How::default()).result;
-    assert_eq!(result.failure, None);
+/// Whether the plan with `lines`, which must pass, reaches `mark`.
+fn reaches(lines: &str, mark: &str) -> bool {
+    let result = passes(plan(lines), &[]).result;
     result.marks.get(mark).is_some_and(|hits| *hits > 0)
 }

@@ -1,11 +1,10 @@
 //! A run near all limits gets past them, and every script of `provoke` reaches its end.
 
-use milena_sim::plan::Plan;
-use milena_sim::run::{How, execute};
 use milena_sim::workload::OPERATIONS;
 
+use crate::support::{passes, plan};
+
 const PLAN: &str = "\
-milena-plan form=2
 world seed=1 safety_ms=3000 last=power
 topic
 producer records=30
@@ -25,8 +24,7 @@ fn limits_are_reached_and_refusals_are_right() {
         text += &format!("act at_us=1000000 client=0 kind=provoke about={script}\n");
     }
 
-    let outcome = execute(text.parse::<Plan>().unwrap(), &How::default());
-    assert_eq!(outcome.result.failure, None);
+    let outcome = passes(plan(&text), &[]);
     assert_eq!(outcome.counts.did["provoke"], scripts.len() as u64);
     for mark in [
         "a producer got a new id because its epochs were exhausted",

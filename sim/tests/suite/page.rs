@@ -9,16 +9,10 @@ use crate::support::recorded;
 
 fn page_of(seed: u64) -> (View, String) {
     let (outcome, view) = recorded(draw(seed));
-    let about = About {
-        title: format!("seed {seed} <&> \u{e9}"),
-        plan: "</script><script>document.title = 'broken out'</script><!--<script>".to_owned(),
-        commit: "0123456789ab".to_owned(),
-        broken: None,
-        stall: outcome.counts.longest_stall,
-        hash: Some(outcome.result.hash),
-        events: outcome.result.events,
-        simulated_ns: outcome.result.simulated.as_nanos() as u64,
-    };
+    let title = format!("seed {seed} <&> \u{e9}");
+    let plan = "</script><script>document.title = 'broken out'</script><!--<script>".to_owned();
+    let mut about = About::of(&outcome.result, &view, title, plan, "0123".to_owned());
+    about.stall = outcome.counts.longest_stall;
     let page = page(&view, &about);
     (view, page)
 }

@@ -28,11 +28,12 @@ proptest! {
     }
 }
 
+fn error_of_text(text: &str) -> String {
+    text.parse::<Plan>().unwrap_err().to_string()
+}
+
 fn error_of(lines: &str) -> String {
-    format!("milena-plan form=2\nworld seed=1\n{lines}")
-        .parse::<Plan>()
-        .unwrap_err()
-        .to_string()
+    error_of_text(&format!("milena-plan form=2\nworld seed=1\n{lines}"))
 }
 
 #[test]
@@ -83,28 +84,17 @@ fn an_error_has_its_line_the_expected_words_and_a_suggestion() {
         );
     }
 
-    let other = "milena-plan form=3\nworld seed=1"
-        .parse::<Plan>()
-        .unwrap_err()
-        .to_string();
+    let other = error_of_text("milena-plan form=3\nworld seed=1");
     assert!(
         other.contains("another build") && other.contains("form 1 to 2"),
         "{other}"
     );
-    assert!(
-        "".parse::<Plan>()
-            .unwrap_err()
-            .to_string()
-            .contains("has no plan")
-    );
+    assert!(error_of_text("").contains("has no plan"));
 }
 
 #[test]
 fn an_impossible_plan_is_rejected_with_the_reason() {
-    let many = "milena-plan form=2\nworld seed=1 nodes=10"
-        .parse::<Plan>()
-        .unwrap_err()
-        .to_string();
+    let many = error_of_text("milena-plan form=2\nworld seed=1 nodes=10");
     assert!(
         many.contains("1 to 9") && many.starts_with("line 2"),
         "{many}"

@@ -1,11 +1,11 @@
 //! Users who send every kind of request, while their ACLs change and their node restarts.
 
+use milena_sim::plan::Args;
 use milena_sim::plan::security::SMALL_LIMITS;
-use milena_sim::plan::{Args, Plan};
-use milena_sim::run::{How, execute};
+
+use crate::support::{passes, passes_twice, plan};
 
 const PLAN: &str = "\
-milena-plan form=2
 world seed=1 safety_ms=5000 security=closed
 topic
 act at_us=0 client=0 kind=set-password user=ann number=0
@@ -19,21 +19,13 @@ fault at_us=3500000 kind=kill down_us=300000
 
 #[test]
 fn users_are_served_and_denied_as_their_acls_say() {
-    let plan: Plan = PLAN.parse().unwrap();
-
-    let first = execute(plan.clone(), &How::default());
-    assert_eq!(first.result.failure, None);
-    for step in [
+    let steps = [
         "user: answered",
         "user: denied",
         "user: denied what would harm others",
         "user: worked with all permissions",
-    ] {
-        assert!(first.counts.did.contains_key(step), "{step}");
-    }
-
-    let second = execute(plan, &How::default());
-    assert_eq!(first.result.hash, second.result.hash);
+    ];
+    passes_twice(plan(PLAN), &steps);
 }
 
 #[test]
@@ -42,17 +34,14 @@ fn a_user_who_takes_everything_does_not_stop_another() {
     for (key, value) in SMALL_LIMITS {
         knobs = knobs.with(key, value);
     }
-    let mut plan: Plan = PLAN.parse().unwrap();
+    let mut plan = plan(PLAN);
     plan.knobs = vec![knobs];
 
-    let run = execute(plan, &How::default());
-    assert_eq!(run.result.failure, None);
-    for step in [
+    let steps = [
         "user: hoarded producers",
         "user: hoarded groups",
         "user: hoarded share sessions",
         "user: hoarded request memory",
-    ] {
-        assert!(run.counts.did.contains_key(step), "{step}");
-    }
+    ];
+    passes(plan, &steps);
 }

@@ -64,6 +64,15 @@ impl Server {
         (status, serde_json::from_str(&body).unwrap())
     }
 
+    /// Requires that `body` is refused, and that the answer offers `choice`.
+    #[track_caller]
+    pub fn suggests(&self, path: &str, body: &Value, choice: &str) {
+        let (status, answer) = self.post(path, body);
+        assert_eq!(status, 400, "{body}");
+        let choices = answer["choices"].as_array().unwrap();
+        assert!(choices.contains(&json!(choice)), "{body}: {answer}");
+    }
+
     /// The status and the body of the answer to a request with these lines of `headers`.
     pub fn http(&self, method: &str, path: &str, headers: &str, body: &str) -> (u16, String) {
         let mut stream = connect(&self.api);
@@ -219,10 +228,7 @@ fn bad_input_gets_the_valid_choices_and_other_sites_get_nothing() {
         (json!({ "kind": "kill", "node": 1, "for": "1s" }), "down"),
         (json!({ "kind": "cut", "node": 1, "way": "up" }), "both"),
     ] {
-        let (status, answer) = server.post("/faults", &fault);
-        assert_eq!(status, 400, "{fault}");
-        let choices = answer["choices"].as_array().unwrap();
-        assert!(choices.contains(&json!(choice)), "{fault}: {answer}");
+        server.suggests("/faults", &fault, choice);
     }
 
     let refused = server.ctl("report --topic order");

@@ -27,15 +27,22 @@ use crate::serve::{Server, call, connect, eventually};
 /// A version of Produce and of Fetch that names topics.
 const WITH_NAMES: i16 = 12;
 
+impl Server {
+    fn add_rule(&self, rule: &Value) {
+        let (status, answer) = self.post("/rules", rule);
+        assert_eq!(status, 200, "{answer}");
+    }
+
+    fn cause(&self, fault: &Value) {
+        let (status, answer) = self.post("/faults", fault);
+        assert_eq!(status, 200, "{answer}");
+    }
+}
+
 fn start() -> (Server, TcpStream) {
     let server = Server::start(&["--nodes", "1", "--topic", "orders:1"]);
     let stream = connect(server.node(1));
     (server, stream)
-}
-
-fn add_rule(server: &Server, rule: &Value) {
-    let (status, answer) = server.post("/rules", rule);
-    assert_eq!(status, 200, "{answer}");
 }
 
 /// Sends a request as `client`, and does not wait for its response.
@@ -106,10 +113,7 @@ fn fetch_from(stream: &mut TcpStream, fetch_offset: i64) {
 /// A connection of `client` on which a fetch waits at the node for the first record.
 fn waiting_fetch(server: &Server, client: &str) -> TcpStream {
     // The rule only shows when the fetch is on its way.
-    add_rule(
-        server,
-        &json!({"effect": "delay", "api": "Fetch", "by": "0s"}),
-    );
+    server.add_rule(&json!({"effect": "delay", "api": "Fetch", "by": "0s"}));
     let mut stream = connect(server.node(1));
     send(&mut stream, client, WITH_NAMES, &fetch(0));
     eventually(|| (server.get("/rules")["rules"][0]["hits"] == 1).then_some(()));
@@ -117,11 +121,6 @@ fn waiting_fetch(server: &Server, client: &str) -> TcpStream {
     // The report's own requests take longer than that way.
     server.get("/report");
     stream
-}
-
-fn cause(server: &Server, fault: &Value) {
-    let (status, answer) = server.post("/faults", fault);
-    assert_eq!(status, 200, "{answer}");
 }
 
 /// Lets the cluster create the topic of the coordinators of this type.
@@ -182,14 +181,8 @@ fn begin_transaction(stream: &mut TcpStream, id: &'static str) {
 #[test]
 fn a_failed_request_is_not_applied_and_one_without_a_reply_is() {
     let (server, mut stream) = start();
-    add_rule(
-        &server,
-        &json!({"effect": "drop-reply", "api": "Produce", "client": "shop"}),
-    );
-    add_rule(
-        &server,
-        &json!({"effect": "fail", "api": "Produce", "error": "NOT_ENOUGH_REPLICAS"}),
-    );
+    server.add_rule(&json!({"effect": "drop-reply", "api": "Produce", "client": "shop"}));
+    server.add_rule(&json!({"effect": "fail", "api": "Produce", "error": "NOT_ENOUGH_REPLICAS"}));
 
     assert_eq!(
         produce(&mut stream, "a"),
@@ -216,10 +209,7 @@ fn a_failed_request_is_not_applied_and_one_without_a_reply_is() {
 #[test]
 fn a_delayed_request_is_overtaken_and_goes_on_without_its_rule() {
     let (server, mut stream) = start();
-    add_rule(
-        &server,
-        &json!({"effect": "delay", "api": "Produce", "by": "1h"}),
-    );
+    server.add_rule(&json!({"effect": "delay", "api": "Produce", "by": "1h"}));
 
     let mut slow = connect(server.node(1));
     let delayed = thread::spawn(move || produce(&mut slow, "first"));
@@ -276,18 +266,13 @@ fn the_report_has_what_a_group_skipped_or_fetched_again_and_open_transactions() 
 #[test]
 fn faults_strike_only_their_target_and_say_if_they_found_none() {
     let server = Server::start(&["--nodes", "1", "--topic", "orders:1"]);
-    cause(&server, &json!({"kind": "reset", "node": 1}));
-    cause(&server, &json!({"kind": "group-coordinator", "node": 1}));
-    cause(&server, &json!({"kind": "poison", "partition": "orders-0"}));
-    cause(
-        &server,
-        &json!({"kind": "cut-client", "client": "shop", "for": "1h"}),
-    );
+    server.cause(&json!({"kind": "reset", "node": 1}));
+    server.cause(&json!({"kind": "group-coordinator", "node": 1}));
+    server.cause(&json!({"kind": "poison", "partition": "orders-0"}));
+    server.cause(&json!({"kind": "cut-client", "client": "shop", "for": "1h"}));
     for (topic, error) in [("refunds", 2), ("orders", 19)] {
-        add_rule(
-            &server,
-            &json!({"effect": "fail", "api": "Produce", "topic": topic, "error": error}),
-        );
+        server
+            .add_rule(&json!({"effect": "fail", "api": "Produce", "topic": topic, "error": error}));
     }
 
     let mut shop = connect(server.node(1));
@@ -315,10 +300,7 @@ fn the_report_names_a_write_that_was_lost_with_its_leader() {
     let mut stream = connect(server.node(first));
     assert_eq!(produce(&mut stream, "kept"), (0, 0));
 
-    cause(
-        &server,
-        &json!({"kind": "node-cut", "node": first, "for": "1h"}),
-    );
+    server.cause(&json!({"kind": "node-cut", "node": first, "for": "1h"}));
     call(
         &mut stream,
         WITH_NAMES,
@@ -362,14 +344,14 @@ fn a_node_that_has_power_again_resets_the_requests_that_waited_for_it() {
     let (server, _) = start();
     let mut waiting = waiting_fetch(&server, "billing");
 
-    cause(&server, &json!({"kind": "power", "node": 1, "down": "1ms"}));
+    server.cause(&json!({"kind": "power", "node": 1, "down": "1ms"}));
     assert!(is_closed(&mut waiting));
 }
 
 #[test]
 fn a_clock_jumps_from_the_real_date() {
     let (server, mut stream) = start();
-    let jump = |ms: i64| cause(&server, &json!({"kind": "clock-jump", "node": 1, "ms": ms}));
+    let jump = |ms: i64| server.cause(&json!({"kind": "clock-jump", "node": 1, "ms": ms}));
 
     // A broker refuses records that are more than an hour ahead of it.
     jump(60_000);
@@ -396,40 +378,25 @@ fn a_disk_keeps_its_size_through_a_repair() {
 #[test]
 fn unknown_words_get_the_valid_choices_and_a_repair_ends_a_scenario() {
     let (server, _) = start();
-    let cases = [
-        (
-            "/rules",
-            json!({"effect": "lose", "api": "EndTxn"}),
-            "drop-reply",
-        ),
-        (
-            "/rules",
-            json!({"effect": "drop-reply", "api": "EndTransaction"}),
-            "EndTxn",
-        ),
-        (
-            "/rules",
-            json!({"effect": "fail", "api": "Metadata", "error": 7}),
-            "Produce",
-        ),
-        (
-            "/rules",
-            json!({"effect": "fail", "api": "EndTxn", "error": "NONE"}),
-            "PRODUCER_FENCED",
-        ),
-        (
-            "/rules",
-            json!({"effect": "drop-reply", "api": "EndTxn", "by": "1s"}),
-            "times",
-        ),
-        ("/scenarios/storm", json!({}), "rebalance-storm"),
-    ];
-    for (path, body, choice) in cases {
-        let (status, answer) = server.post(path, &body);
-        assert_eq!(status, 400, "{body}");
-        let choices = answer["choices"].as_array().unwrap();
-        assert!(choices.contains(&json!(choice)), "{answer}");
-    }
+    let refuses = |rule, choice| server.suggests("/rules", &rule, choice);
+    refuses(json!({"effect": "lose", "api": "EndTxn"}), "drop-reply");
+    refuses(
+        json!({"effect": "drop-reply", "api": "EndTransaction"}),
+        "EndTxn",
+    );
+    refuses(
+        json!({"effect": "fail", "api": "Metadata", "error": 7}),
+        "Produce",
+    );
+    refuses(
+        json!({"effect": "fail", "api": "EndTxn", "error": "NONE"}),
+        "PRODUCER_FENCED",
+    );
+    refuses(
+        json!({"effect": "drop-reply", "api": "EndTxn", "by": "1s"}),
+        "times",
+    );
+    server.suggests("/scenarios/storm", &json!({}), "rebalance-storm");
     assert_eq!(server.get("/rules"), json!({"rules": []}));
 
     thread::scope(|scope| {

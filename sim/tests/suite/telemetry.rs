@@ -7,7 +7,6 @@ use milena_http::{HttpClient, Method};
 use milena_metadata::ConfigResource;
 use milena_rpc::RpcClient;
 use milena_runtime::Runtime;
-use milena_sim::run::{How, execute};
 use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::get_telemetry_subscriptions_request::GetTelemetrySubscriptionsRequest;
@@ -16,9 +15,9 @@ use milena_wire::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
 use milena_wire::messages::push_telemetry_request::PushTelemetryRequest;
-use milena_world::{Node, World, double_run};
+use milena_world::{Node, World};
 
-use crate::support::boot_broker;
+use crate::support::{boot_broker, client_machine, passes, plan, play_twice};
 
 const LIMIT: Duration = Duration::from_secs(600);
 /// Time for a start, which after a crash waits for the old session to end.
@@ -29,25 +28,20 @@ const GAUGE: &[u8] = b"\n\x1a\x12\x18\x12\x16\n\x07app.lag\x2a\x0b\n\x09\x31\x07
 #[test]
 fn a_client_pushes_across_a_crash_and_a_new_subscription() {
     for seed in 0..2 {
-        let result = double_run(seed, LIMIT, scenario);
-        result.unwrap_or_else(|red| panic!("{red}")).expect();
+        play_twice(seed, scenario);
     }
 }
 
 #[test]
 fn a_monitor_pushes_only_if_its_plan_says_so() {
     let times_seen = |argument: &str| {
-        let plan = format!(
-            "milena-plan form=2\n\
-             world seed=1 safety_ms=3000\n\
+        let lines = format!(
+            "world seed=1 safety_ms=3000\n\
              topic partitions=1\n\
              producer records=1\n\
              act at_us=1000000 client=0 kind=monitor rounds=2 pause_us=1000 {argument}\n"
         );
-        let outcome = execute(plan.parse().unwrap(), &How::default());
-        assert_eq!(outcome.result.failure, None);
-
-        let did = outcome.counts.did;
+        let did = passes(plan(&lines), &[]).counts.did;
         did.get("monitor: saw a pushed metric").copied()
     };
 
@@ -57,22 +51,17 @@ fn a_monitor_pushes_only_if_its_plan_says_so() {
 
 async fn scenario(world: World) {
     let node = world.node("n1");
-    let clients = world.node("c");
+    let runtime = client_machine(&world);
     node.disk("data");
-    clients.boot_idle();
 
     boot(&node);
     world.sleep(STARTED).await;
-    let told = clients
-        .run(before_the_crash)
-        .await
-        .expect("the client runs");
+    let told = before_the_crash(runtime.clone()).await;
 
     node.kill();
     boot(&node);
     world.sleep(STARTED).await;
-    let finished = clients.run(|runtime| after_the_crash(runtime, told)).await;
-    finished.expect("the client runs");
+    after_the_crash(runtime, told).await;
 }
 
 async fn before_the_crash(runtime: Runtime) -> GetTelemetrySubscriptionsResponse {
@@ -115,11 +104,8 @@ async fn after_the_crash(runtime: Runtime, told: GetTelemetrySubscriptionsRespon
 }
 
 fn boot(node: &Node) {
-    let properties = "process.roles=broker,controller\nnode.id=1\nlog.dirs=data\n\
-         listeners=PLAINTEXT://n1:9092,CONTROLLER://n1:9093\n\
-         advertised.listeners=PLAINTEXT://n1:9092\nhttp.listeners=metrics://n1:9404\n\
-         milena.log.journal.bytes=65536\n";
-
+    let properties =
+        "log.dirs=data\nhttp.listeners=metrics://n1:9404\nmilena.log.journal.bytes=65536";
     boot_broker(node, properties);
 }
 

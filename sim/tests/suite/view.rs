@@ -6,7 +6,8 @@ use std::process::{Command, Stdio};
 use milena_sim::draw::{Focus, draw, draw_focused};
 use milena_sim::plan::{Args, Fault, Plan};
 use milena_sim::run::{How, execute};
-use milena_sim::view::{Filter, Layer, step};
+use milena_sim::view::Layer;
+use milena_world::Data;
 
 use crate::support::{recorded, sim};
 
@@ -20,7 +21,7 @@ fn with_faults(seed: u64, faults: Vec<Fault>) -> Plan {
 }
 
 #[test]
-fn recording_does_not_change_a_run() {
+fn recording_changes_no_run_and_puts_causes_before_their_effects() {
     for seed in [3, 42] {
         let plain = execute(draw(seed), &How::default()).result;
         let (watched, view) = recorded(draw(seed));
@@ -43,17 +44,15 @@ fn recording_does_not_change_a_run() {
                 .windows(2)
                 .all(|pair| pair[0].step <= pair[1].step && pair[0].at_ns <= pair[1].at_ns)
         );
-    }
-}
 
-#[test]
-fn causes_come_before_their_effects() {
-    let (_, view) = recorded(draw(3));
-    for (index, moment) in view.moments.iter().enumerate() {
-        assert!(
-            moment.causes.iter().all(|cause| *cause < index),
-            "{index}: {moment:?}"
-        );
+        for (index, moment) in view.moments.iter().enumerate() {
+            let is_earlier = |cause: &usize| *cause < index;
+            assert!(moment.causes.iter().all(is_earlier), "{index}: {moment:?}");
+        }
+
+        let mut events = watched.result.trace.iter();
+        let has_logged = events.any(|event| matches!(event.data, Data::Logged(_)));
+        assert!(has_logged, "a node logs its start");
     }
 }
 
@@ -137,24 +136,6 @@ fn a_failed_sync_is_shown_between_its_fault_and_the_nodes_log() {
 }
 
 #[test]
-fn steps_go_in_both_directions() {
-    let (_, view) = recorded(draw(3));
-    let mut out = Vec::new();
-    step(
-        &view,
-        &Filter::default(),
-        "n\nn\np\n100\nw\na\nloud\nq\n".as_bytes(),
-        &mut out,
-    )
-    .unwrap();
-
-    let out = String::from_utf8(out).unwrap();
-    let lines: Vec<&str> = out.lines().filter(|line| line.starts_with("   ")).collect();
-    assert_eq!(lines[2], lines[4], "next, next, previous: {out}");
-    assert_ne!(lines[2], lines[3]);
-}
-
-#[test]
 fn the_command_filters_and_rejects_invalid_options() {
     let filtered = ["replay", "3", "--until=200ms", "--node=n1", "--kind=disk"];
     let text = sim(&filtered, 0);
@@ -180,20 +161,21 @@ fn the_command_filters_and_rejects_invalid_options() {
 }
 
 #[test]
-fn stepping_reads_its_commands_from_the_terminal() {
+fn steps_from_the_terminal_go_in_both_directions() {
     let mut child = Command::new(env!("CARGO_BIN_EXE_sim"))
         .args(["replay", "--seed", "3", "--step"])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    child.stdin.take().unwrap().write_all(b"n\np\nq\n").unwrap();
+    let commands = b"n\nn\np\n100\nw\na\nloud\nq\n";
+    child.stdin.take().unwrap().write_all(commands).unwrap();
 
     let output = child.wait_with_output().unwrap();
     assert!(output.status.success());
-    assert!(
-        String::from_utf8(output.stdout)
-            .unwrap()
-            .contains("incarnation 1")
-    );
+    let out = String::from_utf8(output.stdout).unwrap();
+    assert!(out.contains("incarnation 1"), "{out}");
+    let lines: Vec<&str> = out.lines().filter(|line| line.starts_with("   ")).collect();
+    assert_eq!(lines[2], lines[4], "next, next, previous: {out}");
+    assert_ne!(lines[2], lines[3]);
 }

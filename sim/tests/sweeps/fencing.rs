@@ -1,10 +1,9 @@
 //! A broker is replaced as soon as its process ends. A broker that lives keeps its leadership:
 //! resets, refused connections and delays that end before its session does not fence it.
 
-use std::fmt::Write as _;
-
-use milena_sim::plan::Plan;
 use milena_sim::run::{How, Outcome, execute};
+
+use crate::plan_of;
 
 const ENDED: &str = "a broker was fenced as soon as its process ended";
 const FENCED: &str = "a broker's session expired";
@@ -12,19 +11,9 @@ const FENCED: &str = "a broker's session expired";
 /// Three nodes for twenty seconds, with these faults.
 fn run(seed: u64, faults: &str) -> Outcome {
     let text = format!(
-        "milena-plan form=2\nworld seed={seed} nodes=3 safety_ms=20000\ntopic\nproducer pause_us=50000 records=300\nreader\n{faults}"
+        "world seed={seed} nodes=3 safety_ms=20000\ntopic\nproducer pause_us=50000 records=300\nreader\n{faults}"
     );
-    let plan: Plan = text
-        .parse()
-        .unwrap_or_else(|problem| panic!("{problem}\n{text}"));
-    let outcome = execute(
-        plan,
-        &How {
-            only: None,
-            record: false,
-            log: None,
-        },
-    );
+    let outcome = execute(plan_of(&text), &How::default());
     assert_eq!(outcome.result.failure, None, "seed {seed}");
     outcome
 }
@@ -35,23 +24,16 @@ fn passed(outcome: &Outcome, mark: &str) -> u64 {
 
 #[test]
 fn a_running_broker_is_not_fenced_for_broken_connections() {
-    for seed in 0..20 {
-        let mut faults = String::new();
-        for node in 0..3 {
-            let refused = "kind=accept us=5000000 delay_us=1000 error_percent=10 refuse_percent=50"
-                .to_owned();
-            writeln!(faults, "fault at_us=4000000 node={node} {refused}").expect("a text grows");
-
-            for at in 0..8 {
-                writeln!(
-                    faults,
-                    "fault at_us={} node={node} kind=node-reset",
-                    4_500_000 + at * 500_000
-                )
-                .expect("a text grows");
-            }
+    let refused = "kind=accept us=5000000 delay_us=1000 error_percent=10 refuse_percent=50";
+    let mut faults = String::new();
+    for node in 0..3 {
+        faults += &format!("fault at_us=4000000 node={node} {refused}\n");
+        for at_us in (4_500_000..=8_000_000).step_by(500_000) {
+            faults += &format!("fault at_us={at_us} node={node} kind=node-reset\n");
         }
+    }
 
+    for seed in 0..20 {
         let outcome = run(seed, &faults);
         assert_eq!(
             (passed(&outcome, ENDED), passed(&outcome, FENCED)),

@@ -4,9 +4,10 @@
 
 use std::collections::BTreeSet;
 
-use milena_sim::plan::Plan;
 use milena_sim::run::{How, execute};
 use milena_world::{Data, Event};
+
+use crate::{plan_of, with_warnings};
 
 /// When the fault happens, in microseconds.
 const FAULT_US: usize = 1_500_000;
@@ -21,8 +22,7 @@ struct Ran {
 
 fn run(disks: u16, knobs: &str, faults: &[&str]) -> Ran {
     let mut text = format!(
-        "milena-plan form=2\n\
-         world seed=11 safety_ms=6000 disks={disks} last=kill\n\
+        "world seed=11 safety_ms=6000 disks={disks} last=kill\n\
          knobs broker.heartbeat.interval.ms=100 {knobs}\n"
     );
 
@@ -40,13 +40,7 @@ fn run(disks: u16, knobs: &str, faults: &[&str]) -> Ran {
     faults
         .iter()
         .for_each(|fault| text.push_str(&format!("fault at_us={FAULT_US} {fault}\n")));
-    let plan: Plan = text.parse().unwrap_or_else(|error| panic!("{text}{error}"));
-    let how = How {
-        record: true,
-        log: Some(tracing::Level::WARN),
-        ..How::default()
-    };
-    let result = execute(plan, &how).result;
+    let result = execute(plan_of(&text), &with_warnings()).result;
     Ran {
         failure: result.failure.map(|failure| failure.to_string()),
         trace: result.trace,
@@ -237,8 +231,7 @@ fn partitions_of_a_missing_directory_are_not_created_again() {
 fn a_replica_move_survives_a_power_loss_at_any_stage() {
     let mut seen = BTreeSet::new();
     for after_us in (0..500_000).step_by(25_000) {
-        let mut text = "milena-plan form=2\n\
-             world seed=11 safety_ms=4000 disks=2 last=kill\n\
+        let mut text = "world seed=11 safety_ms=4000 disks=2 last=kill\n\
              knobs broker.heartbeat.interval.ms=100\n"
             .to_owned();
         text.push_str(&"topic internal.segment.bytes=1500\n".repeat(2));
@@ -272,21 +265,10 @@ fn a_replica_move_survives_a_power_loss_at_any_stage() {
             ));
         }
 
-        let plan: Plan = text.parse().unwrap_or_else(|error| panic!("{text}{error}"));
-        let result = execute(plan, &How::default()).result;
-        assert_eq!(
-            result.failure.map(|failure| failure.to_string()),
-            None,
-            "{after_us} µs after it began"
-        );
+        let result = execute(plan_of(&text), &How::default()).result;
+        assert_eq!(result.failure, None, "{after_us} µs after it began");
 
-        seen.extend(
-            result
-                .marks
-                .into_iter()
-                .filter(|(_, hits)| *hits > 0)
-                .map(|(mark, _)| mark),
-        );
+        seen.extend(result.marks.into_keys());
     }
 
     for mark in [

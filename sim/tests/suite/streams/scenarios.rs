@@ -93,6 +93,16 @@ impl Lab {
         self.try_start(instance, topology, settings).await.unwrap()
     }
 
+    async fn start_counter(&self, instance: u16, settings: &[(&str, &str)]) -> Streams {
+        self.start(instance, &self.counter(), settings).await
+    }
+
+    /// Why the first instance does not start.
+    async fn refusal(&self, topology: &Topology) -> String {
+        let started = self.try_start(1, topology, &[]).await;
+        started.err().expect("the start fails").to_string()
+    }
+
     /// Each record is a key, a value and a timestamp.
     async fn send(&self, topic: &str, records: &[(&str, &str, i64)]) {
         let producer = Producer::new(&self.client, ProducerConfig::default());
@@ -225,24 +235,14 @@ async fn wrong_topics_are_named_at_the_start(lab: Lab) {
     };
 
     lab.create(&[("a", 2)]).await;
-    let error = lab
-        .try_start(1, &topology, &[])
-        .await
-        .err()
-        .unwrap()
-        .to_string();
+    let error = lab.refusal(&topology).await;
     assert!(
         error.ends_with("create them first: wrong-b, wrong-out"),
         "{error}"
     );
     lab.create(&[("b", 3), ("out", 1)]).await;
 
-    let error = lab
-        .try_start(1, &topology, &[])
-        .await
-        .err()
-        .unwrap()
-        .to_string();
+    let error = lab.refusal(&topology).await;
     assert!(error.contains("wrong-a has 2, wrong-b has 3"), "{error}");
 }
 
@@ -250,11 +250,7 @@ async fn a_restart_keeps_the_state_and_a_reset_drops_it(lab: Lab) {
     lab.create(&[("in", 1), ("out", 1)]).await;
     lab.send("in", &[("", "a", 1), ("", "a", 2)]).await;
     let streams = lab
-        .start(
-            1,
-            &lab.counter(),
-            &[("repartition.purge.interval.ms", "200")],
-        )
+        .start_counter(1, &[("repartition.purge.interval.ms", "200")])
         .await;
     lab.until(["1", "2"], || lab.values("out")).await;
     let repartitioned = lab.topic("words-repartition");
@@ -270,14 +266,8 @@ async fn a_restart_keeps_the_state_and_a_reset_drops_it(lab: Lab) {
         first().await.unwrap().offset >= Offset(2)
     })
     .await;
-    assert!(
-        lab.try_start(1, &lab.counter(), &[])
-            .await
-            .err()
-            .unwrap()
-            .to_string()
-            .contains("its own state.dir")
-    );
+    let error = lab.refusal(&lab.counter()).await;
+    assert!(error.contains("its own state.dir"), "{error}");
     streams.close_for_restart().await.unwrap();
     assert!(
         Reset::plan(&lab.client, lab.name)
@@ -289,11 +279,7 @@ async fn a_restart_keeps_the_state_and_a_reset_drops_it(lab: Lab) {
 
     lab.send("in", &[("", "a", 3)]).await;
     let streams = lab
-        .start(
-            1,
-            &lab.counter(),
-            &[("processing.guarantee", "at_least_once")],
-        )
+        .start_counter(1, &[("processing.guarantee", "at_least_once")])
         .await;
     lab.until(["1", "2", "3"], || lab.values("out")).await;
     streams.close().await.unwrap();
@@ -309,7 +295,7 @@ async fn a_restart_keeps_the_state_and_a_reset_drops_it(lab: Lab) {
     );
     reset.apply(&lab.client).await.unwrap();
     let streams = lab
-        .start(1, &lab.counter(), &[("auto.offset.reset", "latest")])
+        .start_counter(1, &[("auto.offset.reset", "latest")])
         .await;
     lab.until(["1", "2", "3", "1", "2", "3"], || lab.values("out"))
         .await;
@@ -319,9 +305,9 @@ async fn a_restart_keeps_the_state_and_a_reset_drops_it(lab: Lab) {
 async fn a_query_finds_the_instance_with_the_key(lab: Lab) {
     lab.create(&[("in", 2), ("out", 1)]).await;
     lab.send("in", &[("", "a", 1), ("", "a", 2)]).await;
-    let first = lab.start(1, &lab.counter(), &[]).await;
+    let first = lab.start_counter(1, &[]).await;
     lab.until(["1", "2"], || lab.values("out")).await;
-    let both = [first, lab.start(2, &lab.counter(), &[]).await];
+    let both = [first, lab.start_counter(2, &[]).await];
 
     // the coordinator balances all tasks, so one instance may have both partitions of the store
     lab.until([2, 2], || async {
@@ -359,7 +345,7 @@ async fn a_query_finds_the_instance_with_the_key(lab: Lab) {
 async fn a_store_answers_queries_while_it_is_restored(lab: Lab) {
     lab.create(&[("in", 1), ("out", 1)]).await;
     lab.send("in", &[("", "a", 1), ("", "a", 2)]).await;
-    let first = lab.start(1, &lab.counter(), &[]).await;
+    let first = lab.start_counter(1, &[]).await;
     lab.until(["1", "2"], || lab.values("out")).await;
     first.close().await.unwrap();
 
@@ -374,7 +360,7 @@ async fn a_store_answers_queries_while_it_is_restored(lab: Lab) {
         .unwrap();
     transaction.flush().await.unwrap();
 
-    let second = lab.start(2, &lab.counter(), &[]).await;
+    let second = lab.start_counter(2, &[]).await;
     lab.until(local(2, Role::Restoring), || count_of(&second, "a"))
         .await;
 
@@ -389,8 +375,8 @@ async fn a_standby_takes_over_without_a_restore(lab: Lab) {
     lab.create(&[("in", 1), ("out", 1)]).await;
     let settings = [("num.standby.replicas", "1")];
     let both = [
-        lab.start(1, &lab.counter(), &settings).await,
-        lab.start(2, &lab.counter(), &settings).await,
+        lab.start_counter(1, &settings).await,
+        lab.start_counter(2, &settings).await,
     ];
     let having = |role| both.iter().position(|streams| stores(streams, role) == 1);
     lab.until(true, || async {

@@ -6,14 +6,12 @@ mod transactions;
 use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
 use milena_sim::plan::Plan;
-use milena_sim::run::{How, execute};
-use milena_world::{
-    Data, DiskEffect, DiskFault, DiskOp, DiskStats, Event, FileKind, RunResult, When,
-};
-use transactions::StartFault;
+use milena_sim::run::execute;
+use milena_world::{Data, DiskStats, Event, RunResult};
+
+use crate::{plan_of, with_warnings};
 
 /// When the fault happens, in microseconds. By then there are closed segments, and clients are
 /// active.
@@ -75,8 +73,7 @@ fn plan(row: &Row) -> Plan {
     let has_journal = row.fault.contains("file=journal");
 
     let mut text = format!(
-        "milena-plan form=2\n\
-         world seed=7 safety_ms=5000\n\
+        "world seed=7 safety_ms=5000\n\
          knobs log.flush.offset.checkpoint.interval.ms={POINTS_MS} milena.log.scrub.interval.ms=500 \
          log.index.interval.bytes=200 milena.log.journal.enable={has_journal} {backoff}\n\
          topic partitions=2 internal.segment.bytes=1500\n\
@@ -120,8 +117,7 @@ fn plan(row: &Row) -> Plan {
         line(format!("fault at_us={} kind=evict", at_us + 400_000));
     }
 
-    text.parse()
-        .unwrap_or_else(|error| panic!("{}: {error}", row.fault))
+    plan_of(&text)
 }
 
 /// How often the fault had an effect.
@@ -210,43 +206,10 @@ fn run(row: &Row) -> RunResult {
             "{}: these files are read when a log is opened",
             row.fault
         );
-        return transactions::run(transaction_fault(&row.fault));
+        return transactions::run(row.fault.clone());
     }
 
-    let how = How {
-        record: true,
-        log: Some(tracing::Level::WARN),
-        ..How::default()
-    };
-    execute(plan(row), &how).result
-}
-
-fn transaction_fault(fault: &str) -> StartFault {
-    let word = |key: &str| {
-        fault
-            .split(' ')
-            .find_map(|word| word.strip_prefix(key)?.strip_prefix('='))
-    };
-    if let Some(which) = word("which") {
-        return StartFault::Rot(which.parse().expect("a number"));
-    }
-
-    let op = match word("op") {
-        Some("read") => DiskOp::Read,
-        Some("write") => DiskOp::Write,
-        Some("sync") => DiskOp::Sync,
-        other => panic!("{fault}: {other:?}"),
-    };
-    let effect = match word("harm") {
-        Some("eio") => DiskEffect::Eio,
-        Some("enospc") => DiskEffect::Enospc,
-        Some("slow") => DiskEffect::Slow(Duration::from_millis(500)),
-        other => panic!("{fault}: {other:?}"),
-    };
-    StartFault::Fault(DiskFault {
-        when: When::Next(1),
-        ..DiskFault::once(op, effect).of(FileKind::TxnIndex)
-    })
+    execute(plan(row), &with_warnings()).result
 }
 
 #[test]

@@ -8,11 +8,14 @@ use bytes::Bytes;
 use milena_batch::{BatchBuilder, Compression, EndMarker};
 use milena_client::{Client, FetchOptions, Isolation};
 use milena_log::names::{SegmentFile, segment_file};
-use milena_sim::run::{How, execute_script};
+use milena_sim::plan::Fault;
+use milena_sim::run::execute_script;
 use milena_types::{
     LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, Timestamp, TopicName,
 };
-use milena_world::{DiskControl, DiskFault, FileKind, RunResult, World};
+use milena_world::{DiskControl, RunResult};
+
+use crate::{plan_of, with_warnings};
 
 /// Time for a start and for writing recovery points.
 const SETTLED: Duration = Duration::from_secs(2);
@@ -24,27 +27,12 @@ const OFFSETS: i64 = 3;
 /// The directory of the topic's log.
 pub const DIR: &str = "t0-0";
 
-/// A fault of the disk during a start.
-#[derive(Clone)]
-pub enum StartFault {
-    /// A disk fault.
-    Fault(DiskFault),
-    /// A bit flips in the transaction index with this number before the start.
-    Rot(usize),
-}
+/// Starts a node, adds transactions, starts it again, adds more, and starts it with `fault`, as a plan
+/// writes it. Then repairs the disk, starts the node a last time, and reads everything.
+pub fn run(fault: String) -> RunResult {
+    let plan = plan_of("world seed=7\nknobs log.flush.offset.checkpoint.interval.ms=100\ntopic");
 
-/// Starts a node, adds transactions, starts it again, adds more, and starts it with a fault of its
-/// disk. Then repairs the disk, starts the node a last time, and reads everything.
-pub fn run(fault: StartFault) -> RunResult {
-    let plan = "milena-plan form=2\nworld seed=7\n\
-                knobs log.flush.offset.checkpoint.interval.ms=100\ntopic";
-    let how = How {
-        record: true,
-        log: Some(tracing::Level::WARN),
-        ..How::default()
-    };
-
-    execute_script(plan.parse().unwrap(), how, async move |run| {
+    execute_script(plan, with_warnings(), async move |run| {
         // No leader has appended these transactions, and the table says whether the node may end.
         run.judge().suspend(&["log-state", "liveness"]);
         let node = run.cluster();
@@ -55,10 +43,13 @@ pub fn run(fault: StartFault) -> RunResult {
             world.sleep(SETTLED).await;
             node.kill(Duration::ZERO);
             write_segments(&disk, round * SEGMENTS * OFFSETS);
-            if round == 1 {
-                inject(world, &disk, fault.clone());
-            }
         }
+
+        world.note("fault", "");
+        let (kind, args) = fault.split_once(' ').expect("a kind and its arguments");
+        Fault::new(0, kind, args.split(' ').collect())
+            .act(node)
+            .await;
 
         world.sleep(SETTLED).await;
         world.note("heal", "");
@@ -80,24 +71,6 @@ pub fn run(fault: StartFault) -> RunResult {
             }
         }
     })
-}
-
-fn inject(world: &World, disk: &DiskControl, fault: StartFault) {
-    world.note("fault", "");
-    match fault {
-        StartFault::Fault(fault) => disk.inject(fault),
-        StartFault::Rot(which) => {
-            let files = disk.files().into_iter();
-            let indexes: Vec<String> = files
-                .filter(|path| FileKind::of(path) == Some(FileKind::TxnIndex))
-                .collect();
-            assert!(
-                !indexes.is_empty(),
-                "the start before created transaction indexes"
-            );
-            disk.flip_random_bit(&indexes[which % indexes.len()]);
-        }
-    }
 }
 
 /// Writes segments from `base` on, each with an aborted transaction. Indexes are missing, so that

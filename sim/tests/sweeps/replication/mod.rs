@@ -23,16 +23,14 @@ const SEEDS: u64 = 12;
 /// has a disk of its own, so that a fault of the first disk strikes only partitions.
 fn plan(seed: u64, rest: &str) -> Plan {
     let text = format!(
-        "milena-plan form=2\n\
-         world seed={seed} nodes=3 controllers=1 broker_listener=true safety_ms=24000\n\
+        "world seed={seed} nodes=3 controllers=1 broker_listener=true safety_ms=24000\n\
          knobs metadata.log.dir=meta broker.session.timeout.ms=2000 \
          broker.heartbeat.interval.ms=300 replica.lag.time.max.ms=3000 \
          replica.fetch.backoff.ms=100 replica.socket.timeout.ms=2000 \
          log.flush.offset.checkpoint.interval.ms=1000 \
          milena.log.journal.enable=true milena.log.journal.bytes=65536 {rest}"
     );
-    text.parse()
-        .unwrap_or_else(|error| panic!("{text}\n{error}"))
+    crate::plan_of(&text)
 }
 
 /// Requires that `count` seeds pass, and that they reach all `marks` between them. `SWEEP_SEEDS`
