@@ -26,16 +26,22 @@ impl Timing {
             *time = other.tasks[task].min(*time);
         }
     }
+
+    fn sum(&self) -> Duration {
+        self.tasks.values().sum()
+    }
 }
 
 /// Checks that no step of `old` has slowed down by more than its response has grown.
 pub(super) fn compare(young: &[Timing], old: &[Timing]) -> Result<(), String> {
     // The time of a usual step counts as noise. A constant would fit only one machine and one build.
-    let mut sums = Vec::from_iter(young.iter().map(|it| it.tasks.values().sum::<Duration>()));
+    let mut sums = Vec::from_iter(young.iter().map(Timing::sum));
     sums.sort_unstable();
-    let noise = sums[sums.len() / 2];
+    let usual = sums[sums.len() / 2];
 
     for (young, old) in young.iter().zip(old) {
+        // A long step always includes periodic tasks, which may well grow.
+        let noise = usual.max(young.sum());
         let growth = old.response_bytes as f64 / young.response_bytes.max(1) as f64;
         for (task, &before) in &young.tasks {
             let after = old.tasks.get(task).copied().unwrap_or_default();
