@@ -60,14 +60,9 @@ fn a_join_has_the_rows_of_the_test_driver() {
 #[test]
 #[cfg(feature = "sql")]
 fn a_query_without_input_is_refused() {
-    let text = "milena-plan form=2\n\
-                world seed=1\n\
-                service kind=sql instances=1\n\
-                act at_us=0 client=0 kind=sql-query query=lookup\n";
-    let error = text
-        .parse::<milena_sim::plan::Plan>()
-        .unwrap_err()
-        .to_string();
+    let lines = "service kind=sql instances=1\n\
+                 act at_us=0 client=0 kind=sql-query query=lookup\n";
+    let error = crate::support::refusal(lines);
     assert!(error.contains("`kind=sql-query` needs input"), "{error}");
 }
 

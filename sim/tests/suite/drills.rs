@@ -1,8 +1,6 @@
 //! Plans of drills are read and run like all others.
 
-use milena_sim::plan::Plan;
-
-use crate::support::passes;
+use crate::support::{passes, refusal};
 
 const WORLD: &str = "milena-plan form=2\nworld seed=1\n";
 const DRILL: &str = "act at_us=0 client=0 kind=mirror planned=0 replicated=0 us=1000000\n";
@@ -48,8 +46,7 @@ fn a_line_that_would_be_ignored_is_refused() {
             "has its own clusters",
         ),
     ] {
-        let text = format!("{WORLD}{}", lines.concat());
-        let error = text.parse::<Plan>().unwrap_err().to_string();
+        let error = refusal(&lines.concat());
         assert!(error.contains(reason), "{error}");
     }
 }

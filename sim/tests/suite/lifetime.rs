@@ -1,8 +1,6 @@
 //! Lifetimes are drawn, read and run like other plans.
 
-use milena_sim::plan::Plan;
-
-use crate::support::sim;
+use crate::support::{refusal, sim};
 
 #[test]
 fn a_drawn_lifetime_passes() {
@@ -19,8 +17,7 @@ fn a_line_that_would_be_ignored_is_refused() {
         ("lifetime restart=kill\ntopic", "has its own topics"),
         ("repeat-requests api=999 one_group=0", "no API of brokers"),
     ] {
-        let text = format!("milena-plan form=2\nworld seed=1\nact at_us=0 client=0 kind={lines}");
-        let error = text.parse::<Plan>().unwrap_err().to_string();
+        let error = refusal(&format!("act at_us=0 client=0 kind={lines}"));
         assert!(error.contains(reason), "{error}");
     }
 }

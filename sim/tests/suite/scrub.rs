@@ -13,15 +13,13 @@ const BOUND_NS: u64 = 2_000_000_000;
 /// A partition with many closed segments, written before a bit flips in one of its files, and no
 /// consumer.
 fn plan(which: u64, interval_ms: i64) -> Plan {
-    let text = format!(
-        "milena-plan form=2\n\
-         world seed=11 safety_ms=15000\n\
+    crate::support::plan(&format!(
+        "world seed=11 safety_ms=15000\n\
          knobs milena.log.scrub.interval.ms={interval_ms} milena.log.scrub.io.max.bytes.per.second=1000000\n\
          topic partitions=1 internal.segment.bytes=1000\n\
          producer records=60\n\
          fault at_us=10000000 kind=rot which={which}\n"
-    );
-    text.parse().unwrap_or_else(|error| panic!("{error}"))
+    ))
 }
 
 /// How long after the corruption the scrubber reported it, during the plan.

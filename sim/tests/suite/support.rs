@@ -45,6 +45,12 @@ pub(crate) fn plan(lines: &str) -> Plan {
         .unwrap_or_else(|error| panic!("{text}\n{error}"))
 }
 
+/// Why the plan with these `lines` after its world is refused.
+pub(crate) fn refusal(lines: &str) -> String {
+    let text = format!("milena-plan form=2\nworld seed=1\n{lines}");
+    text.parse::<Plan>().unwrap_err().to_string()
+}
+
 /// Runs `plan`, which must pass and perform all `steps`.
 pub(crate) fn passes(plan: Plan, steps: &[&str]) -> Outcome {
     let outcome = execute(plan, &How::default());
