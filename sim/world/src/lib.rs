@@ -65,7 +65,7 @@ mod volume;
 mod world;
 
 pub use clock::{DRIFT_PPM_MAX, EPOCH_MS};
-pub use cost::{Cost, Counting};
+pub use cost::{Cost, Counting, cpu_times};
 pub use crash_disk::CrashDisk;
 pub use disk::DiskControl;
 pub use double::{Divergence, double_run, double_run_with};

@@ -71,7 +71,7 @@ impl World {
     }
 
     /// From now on a failure is only in the result, and not in the events or the hash. It is for a
-    /// last verdict on what differs from run to run, such as [`World::cpu_times`].
+    /// last verdict on what differs from run to run, such as [`crate::cpu_times`].
     pub fn keep_failures_out_of_trace(&self) {
         self.lock().traces_failures = false;
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use milena_world::Salt;
+use milena_world::{Salt, cpu_times};
 
 use super::costs::{Costs, Footprint, SCALE};
 use super::cpu::{self, Timing};
@@ -112,7 +112,7 @@ async fn time_steps(nodes: &Nodes, users: &Users) -> Fallible<Vec<Timing>> {
     for _ in 0..TIMED_ROUNDS {
         steps.sort_by_cached_key(|_| world.random(Salt::Workload).below(u64::MAX));
         for &(index, step) in &steps {
-            let (response_bytes, tasks) = world.cpu_times(perform(nodes, users, step)).await;
+            let (response_bytes, tasks) = cpu_times(perform(nodes, users, step)).await;
             let timing = Timing {
                 step: step.to_string(),
                 response_bytes: response_bytes?,

@@ -4,7 +4,7 @@
 //!
 //! A block of memory belongs to the task that has allocated it, until anybody frees it. The memory
 //! of the world itself, such as files and timers, belongs to nobody. Work that neither allocates,
-//! reads nor waits shows only in [`World::cpu_times`].
+//! reads nor waits shows only in [`cpu_times`].
 
 mod allocator;
 
@@ -15,8 +15,6 @@ use std::hint::black_box;
 use std::time::Duration;
 
 pub use allocator::Counting;
-
-use crate::world::World;
 
 /// What the tasks of one name have spent on a node, and what they hold.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -102,34 +100,29 @@ pub(crate) fn of_node(node: usize, running: Option<u64>) -> BTreeMap<&'static st
     sums
 }
 
-impl World {
-    /// Awaits `work`, and also returns the real CPU time that tasks have spent meanwhile, by name.
-    /// It covers the nodes that [count costs](crate::Node::count_costs), and is zero except on Linux.
-    ///
-    /// The times differ from run to run, so nothing that the run does may depend on them.
-    pub async fn cpu_times<T>(
-        &self,
-        work: impl Future<Output = T>,
-    ) -> (T, BTreeMap<&'static str, Duration>) {
-        with_ledger(|ledger| {
-            ledger.stopwatch = Some(Stopwatch {
-                last_reading: thread_cpu_time(),
-                spent: BTreeMap::new(),
-            });
+/// Awaits `work`, and also returns the real CPU time that tasks have spent meanwhile, by name.
+/// It covers the nodes that [count costs](crate::Node::count_costs), and is zero except on Linux.
+///
+/// The times differ from run to run, so nothing that the run does may depend on them.
+pub async fn cpu_times<T>(work: impl Future<Output = T>) -> (T, BTreeMap<&'static str, Duration>) {
+    with_ledger(|ledger| {
+        ledger.stopwatch = Some(Stopwatch {
+            last_reading: thread_cpu_time(),
+            spent: BTreeMap::new(),
         });
-        let value = work.await;
+    });
+    let value = work.await;
 
-        let mut times = BTreeMap::new();
-        with_ledger(|ledger| {
-            let stopwatch = ledger.stopwatch.take().expect("one measurement at a time");
-            for (payer, account) in &ledger.accounts {
-                if let Some(spent) = stopwatch.spent.get(account) {
-                    *times.entry(payer.task).or_default() += *spent;
-                }
+    let mut times = BTreeMap::new();
+    with_ledger(|ledger| {
+        let stopwatch = ledger.stopwatch.take().expect("one measurement at a time");
+        for (payer, account) in &ledger.accounts {
+            if let Some(spent) = stopwatch.spent.get(account) {
+                *times.entry(payer.task).or_default() += *spent;
             }
-        });
-        (value, times)
-    }
+        }
+    });
+    (value, times)
 }
 
 /// madsim answers for the clocks of the C library. Only on Linux does rustix ask the kernel itself.

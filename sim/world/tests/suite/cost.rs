@@ -5,7 +5,7 @@ use std::hint::black_box;
 use std::time::Duration;
 
 use milena_runtime::{Open, Runtime};
-use milena_world::{Counting, Failure, run};
+use milena_world::{Counting, Failure, cpu_times, run};
 
 #[global_allocator]
 static ALLOCATOR: Counting<System> = Counting::new(System);
@@ -75,7 +75,7 @@ fn a_verdict_on_cpu_times_does_not_change_the_run() {
                 return drop(node.run(copy).await);
             }
 
-            let (_, times) = world.cpu_times(node.run(copy)).await;
+            let (_, times) = cpu_times(node.run(copy)).await;
             world.keep_failures_out_of_trace();
             world.fail("cpu", format!("{:?}", times["run"]));
         })
