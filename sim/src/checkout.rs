@@ -1,6 +1,7 @@
-//! Whether the simulator runs in a checkout of Milena, or was installed.
+//! Whether the simulator runs in a checkout of Milena or was installed, and the files of a folder.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 /// Only a checkout has this file.
 pub(crate) const FLOORS: &str = "sim/floors.toml";
@@ -24,4 +25,19 @@ pub(crate) fn program() -> String {
         Some(typed) if !is_present() => typed.to_string_lossy().into_owned(),
         _ => "cargo sim".to_owned(),
     }
+}
+
+/// The sorted files of `folder`, with those of each folder below it that it `enters`.
+pub(crate) fn files_in(folder: &Path, enters: fn(&Path) -> bool) -> io::Result<Vec<PathBuf>> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(folder)? {
+        let path = entry?.path();
+        if !path.is_dir() {
+            files.push(path);
+        } else if enters(&path) {
+            files.extend(files_in(&path, enters)?);
+        }
+    }
+    files.sort();
+    Ok(files)
 }

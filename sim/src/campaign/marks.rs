@@ -6,9 +6,9 @@ use std::path::Path;
 use std::{fmt, fs, io};
 
 use serde::Serialize;
-use walkdir::WalkDir;
 
 use super::{Settings, Tally};
+use crate::checkout::files_in;
 
 /// The file with the reasons.
 const REASONS: &str = "sim/unreached.toml";
@@ -53,9 +53,7 @@ pub fn unreached(root: &Path, tally: &Tally) -> io::Result<Option<Unreached>> {
 pub(crate) fn in_sources(root: &Path) -> io::Result<BTreeMap<String, String>> {
     let mut marks = BTreeMap::new();
 
-    let entries = WalkDir::new(root.join("src")).into_iter();
-    for entry in entries.filter_entry(|entry| entry.file_name() != "tests") {
-        let path = entry?.into_path();
+    for path in files_in(&root.join("src"), |folder| !folder.ends_with("tests"))? {
         if path.extension().is_some_and(|extension| extension == "rs") {
             let file = path.strip_prefix(root).unwrap_or(&path);
             for mark in in_text(&fs::read_to_string(&path)?) {

@@ -8,6 +8,7 @@ use clap::Args;
 
 use super::input::{Input, read_text};
 use super::{Problem, commit};
+use crate::checkout::files_in;
 use crate::scenario::{self, Played, Scenario};
 use crate::view::{About, View, page};
 
@@ -139,13 +140,8 @@ fn files(named: &[PathBuf]) -> Result<Vec<PathBuf>, Problem> {
         match fs::metadata(path) {
             Err(error) => return Err(format!("{}: {error}", path.display()).into()),
             Ok(found) if found.is_dir() => {
-                let mut inside: Vec<PathBuf> = fs::read_dir(path)?
-                    .flatten()
-                    .map(|entry| entry.path())
-                    .collect();
-                inside.retain(|path| is_scenario(path));
-                inside.sort();
-                files.extend(inside);
+                let inside = files_in(path, |_| false)?;
+                files.extend(inside.into_iter().filter(|path| is_scenario(path)));
             }
             Ok(_) => files.push(path.clone()),
         }

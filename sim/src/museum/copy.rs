@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use milena_world::digest;
-use walkdir::WalkDir;
 
 use super::{PlantedBug, git};
+use crate::checkout::files_in;
 
 /// Where planted bugs are built, under cargo's target directory. It stays from one bug to the next,
 /// so that only the changed crates and those above them are built again.
@@ -190,11 +190,9 @@ pub(crate) fn copy_with_changes(
     }
 
     // Files that the sources do not have are removed from the copy.
-    for entry in WalkDir::new(tree) {
-        let path = entry.map_err(|error| error.to_string())?.into_path();
+    for path in files_in(tree, |_| true).map_err(|error| format!("{}: {error}", tree.display()))? {
         let name = path.strip_prefix(tree).unwrap_or(&path);
-        let is_source = files.contains(&*name.to_string_lossy()) && root.join(name).is_file();
-        if !is_source && !path.is_dir() {
+        if !files.contains(&*name.to_string_lossy()) || !root.join(name).is_file() {
             fs::remove_file(&path).map_err(|error| format!("{}: {error}", path.display()))?;
         }
     }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use walkdir::WalkDir;
+use crate::checkout::files_in;
 
 /// One line of a block.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -84,12 +84,11 @@ impl Patch {
 
 /// Reads all Rust files under `folder`.
 fn read_sources(folder: &Path) -> Result<BTreeMap<PathBuf, String>, String> {
+    let failed = |path: &Path, error| format!("{}: {error}", path.display());
     let mut sources = BTreeMap::new();
-    for entry in WalkDir::new(folder) {
-        let path = entry.map_err(|error| error.to_string())?.into_path();
+    for path in files_in(folder, |_| true).map_err(|error| failed(folder, error))? {
         if path.extension().is_some_and(|extension| extension == "rs") {
-            let failed = |error| format!("{}: {error}", path.display());
-            let text = fs::read_to_string(&path).map_err(failed)?;
+            let text = fs::read_to_string(&path).map_err(|error| failed(&path, error))?;
             sources.insert(path, text);
         }
     }

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::failed;
 use super::site::Site;
 use crate::campaign::cpu_time;
+use crate::checkout::files_in;
 use crate::museum::copy::run;
 
 const RECORDINGS: &str = "tests/proofs/twin";
@@ -119,14 +120,10 @@ pub(super) fn list(
     let sim = format!("{}/sim", binaries.display());
     for home in SCENARIOS {
         let folder = tree.join(home);
-        for entry in fs::read_dir(&folder).map_err(|error| failed(&folder, error))? {
-            let file = PathBuf::from(entry.map_err(|error| failed(&folder, error))?.file_name());
+        for file in files_in(&folder, |_| false).map_err(|error| failed(&folder, error))? {
             if file.extension().is_some_and(|end| end == "txt") {
-                tests.push(Test::new(
-                    home,
-                    &[&sim, "scenario"],
-                    &file.to_string_lossy(),
-                ));
+                let name = file.file_name().unwrap_or_default().to_string_lossy();
+                tests.push(Test::new(home, &[&sim, "scenario"], &name));
             }
         }
     }

@@ -5,8 +5,7 @@ use std::fmt::Write;
 use std::path::Path;
 use std::{fs, io};
 
-use walkdir::WalkDir;
-
+use crate::checkout::files_in;
 use crate::fault::FAMILIES;
 use crate::plan::fault::{MACHINE, NODE};
 use crate::plan::key::{Form, Key};
@@ -197,16 +196,15 @@ struct Comments {
 
 impl Comments {
     fn read(root: &Path) -> io::Result<Comments> {
-        let mut lines = Vec::new();
+        let mut files = Vec::new();
         for folder in SOURCES {
-            let entries = WalkDir::new(root.join(folder)).max_depth(1);
-            for entry in entries.sort_by_file_name() {
-                let path = entry?.into_path();
-                if path.is_file() {
-                    let text = fs::read_to_string(path)?;
-                    lines.extend(text.lines().map(|line| line.trim().to_owned()));
-                }
-            }
+            files.extend(files_in(&root.join(folder), |_| false)?);
+        }
+
+        let mut lines = Vec::new();
+        for file in files {
+            let text = fs::read_to_string(file)?;
+            lines.extend(text.lines().map(|line| line.trim().to_owned()));
         }
         Ok(Comments { lines })
     }

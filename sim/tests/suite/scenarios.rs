@@ -5,17 +5,25 @@ use std::path::{Path, PathBuf};
 
 use milena_sim::scenario::{Scenario, differences, play, play_with};
 use milena_world::{DiskEffect, DiskFault, DiskOp, Ratio, World};
-use walkdir::WalkDir;
 
 use crate::support::sim;
 
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+}
+
 fn scenarios() -> Vec<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
-    let entries = WalkDir::new(folder).sort_by_file_name();
-    let paths = entries.into_iter().map(|entry| entry.unwrap().into_path());
-    paths
+    let folders = fs::read_dir(root().join("scenarios"))
+        .expect("the folder of scenarios")
+        .flatten();
+    let files =
+        folders.flat_map(|folder| fs::read_dir(folder.path()).into_iter().flatten().flatten());
+    let mut found: Vec<PathBuf> = files
+        .map(|file| file.path())
         .filter(|path| path.extension().is_some_and(|end| end == "txt"))
-        .collect()
+        .collect();
+    found.sort();
+    found
 }
 
 fn read(path: &Path) -> Scenario {

@@ -7,14 +7,12 @@ use std::time::Duration;
 
 use milena_client::{ClientConfig, HostPort};
 use milena_sim::cluster::Cluster;
-use milena_sim::plan::{NODE, PORT, Plan};
-
-/// A broker with the properties that Streams needs. The scenarios start their own instances.
-const PLAN: &str = "milena-plan form=2\nworld seed=0\nservice kind=streams\n";
+use milena_sim::plan::{NODE, PORT};
 
 #[test]
 fn streams_instances_answer_queries_handle_errors_and_are_reset() {
-    let plan: Plan = PLAN.parse().unwrap();
+    // A broker with the properties that Streams needs. The scenarios start their own instances.
+    let plan = crate::support::plan("world seed=0\nservice kind=streams");
     let run = milena_world::run(0, Duration::from_secs(900), move |world| async move {
         let cluster = Cluster::new(&world, &plan);
         cluster.supervise();
