@@ -2,7 +2,6 @@
 //! themselves are never changed, and the copy never keeps a bug.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ffi::OsStr;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -10,6 +9,7 @@ use std::process::{Command, Stdio};
 use milena_world::digest;
 
 use super::{PlantedBug, git};
+use crate::checkout::files_in;
 
 /// Where planted bugs are built, under cargo's target directory. It stays from one bug to the next,
 /// so that only the changed crates and those above them are built again.
@@ -169,7 +169,7 @@ pub(crate) fn copy_with_changes(
         "-z",
     ];
 
-    let listed = git(root, options.iter().map(OsStr::new))?;
+    let listed = git(root, &options)?;
     let files: BTreeSet<&str> = listed.split('\0').filter(|file| !file.is_empty()).collect();
     for file in &files {
         let from = root.join(file);
@@ -189,27 +189,10 @@ pub(crate) fn copy_with_changes(
         written.map_err(|error| format!("{}: {error}", to.display()))?;
     }
 
-    remove_others(root, tree, tree, &files)
-}
-
-/// Removes files from the copy that the sources do not have.
-fn remove_others(
-    root: &Path,
-    tree: &Path,
-    folder: &Path,
-    files: &BTreeSet<&str>,
-) -> Result<(), String> {
-    let entries = fs::read_dir(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
-    for path in entries.flatten().map(|entry| entry.path()) {
-        let name = path
-            .strip_prefix(tree)
-            .unwrap_or(&path)
-            .to_string_lossy()
-            .into_owned();
-
-        if path.is_dir() {
-            remove_others(root, tree, &path, files)?;
-        } else if !files.contains(name.as_str()) || !root.join(&name).is_file() {
+    // Files that the sources do not have are removed from the copy.
+    for path in files_in(tree, |_| true).map_err(|error| format!("{}: {error}", tree.display()))? {
+        let name = path.strip_prefix(tree).unwrap_or(&path);
+        if !files.contains(&*name.to_string_lossy()) || !root.join(name).is_file() {
             fs::remove_file(&path).map_err(|error| format!("{}: {error}", path.display()))?;
         }
     }

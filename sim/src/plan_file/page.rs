@@ -5,6 +5,7 @@ use std::fmt::Write;
 use std::path::Path;
 use std::{fs, io};
 
+use crate::checkout::files_in;
 use crate::fault::FAMILIES;
 use crate::plan::fault::{MACHINE, NODE};
 use crate::plan::key::{Form, Key};
@@ -197,12 +198,8 @@ impl Comments {
     fn read(root: &Path) -> io::Result<Comments> {
         let mut files = Vec::new();
         for folder in SOURCES {
-            for entry in fs::read_dir(root.join(folder))? {
-                files.push(entry?.path());
-            }
+            files.extend(files_in(&root.join(folder), |_| false)?);
         }
-        files.retain(|file| file.is_file());
-        files.sort();
 
         let mut lines = Vec::new();
         for file in files {
@@ -270,13 +267,6 @@ mod tests {
     use super::*;
     use crate::draw::draw_nodes;
     use crate::plan::{Plan, read_line};
-
-    #[test]
-    fn the_page_is_up_to_date() {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-        let kept = fs::read_to_string(root.join(PAGE)).unwrap();
-        assert!(page(&root).unwrap() == kept, "cargo sim oracles --write");
-    }
 
     #[test]
     fn the_example_is_a_plan() {

@@ -5,7 +5,7 @@ use std::hint::black_box;
 use std::time::Duration;
 
 use milena_runtime::{Open, Runtime};
-use milena_world::{Counting, Failure, run};
+use milena_world::{Counting, Failure, cpu_times, run};
 
 #[global_allocator]
 static ALLOCATOR: Counting<System> = Counting::new(System);
@@ -62,6 +62,27 @@ fn counts_repeat_and_do_not_change_the_run() {
     };
     assert_eq!(simulate(true), simulate(true));
     assert_eq!(simulate(true).hash, simulate(false).hash);
+}
+
+#[test]
+fn a_verdict_on_cpu_times_does_not_change_the_run() {
+    let simulate = |is_judged: bool| {
+        run(0, MINUTE, move |world| async move {
+            let node = world.node("a");
+            node.count_costs();
+            node.boot_idle();
+            if !is_judged {
+                return drop(node.run(copy).await);
+            }
+
+            let (_, times) = cpu_times(node.run(copy)).await;
+            world.keep_failures_out_of_trace();
+            world.fail("cpu", format!("{:?}", times["run"]));
+        })
+    };
+    let judged = simulate(true);
+    assert!(matches!(judged.failure, Some(Failure::Oracle { .. })));
+    assert_eq!(judged.hash, simulate(false).hash);
 }
 
 #[test]
