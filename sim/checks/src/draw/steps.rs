@@ -10,9 +10,9 @@ use crate::plan::{Act, Args, Plan};
 use crate::workload::operation::steps::{self, StepsArgs};
 
 /// How many seeds about groups or transactions have such clients instead of the usual ones.
-const OF_SUBJECT: Ratio = Ratio::new(1, 3);
+const OF_SUBJECT: Ratio = Ratio::new(1, 2);
 /// How many of the other seeds have them too, unless they use coordinators already.
-const OF_OTHERS: Ratio = Ratio::new(1, 6);
+const OF_OTHERS: Ratio = Ratio::new(1, 4);
 
 /// What the seed draws instead of `subject`, if it is such a one. It keeps the faults of its focus.
 pub(super) fn instead_of(subject: &Subject, seed: u64, focus: Focus) -> Option<Subject> {
@@ -54,7 +54,7 @@ fn add_clients(plan: &mut Plan, mostly: steps::Subject) {
         let any = steps::Subject::ALL[random.below(4) as usize];
         let args = StepsArgs {
             salt: random.below(1_000_000),
-            count: (plan.safety_ms * 12 / scale_ms) as u32,
+            count: (plan.safety_ms * 16 / scale_ms) as u32,
             scale_ms: scale_ms as i32,
             mostly: if number % 2 == 0 { mostly } else { any },
         };

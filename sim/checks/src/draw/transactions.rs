@@ -63,6 +63,7 @@ pub(super) const SUBJECT: Subject = Subject {
         "stop",
         "pause",
         "hold-task",
+        "clock",
         "cut",
         "reset",
         "hold",

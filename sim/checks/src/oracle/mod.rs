@@ -160,7 +160,7 @@ oracles! {
     state::registry_state,
     state::store_state,
     ;
-    ledger: REPEATABLE_READ;
+    ledger: REPEATABLE_READ, COMMITTED_IN_SYNC;
     writes: CAUSE_SEQUENCE, LEDGER;
     fetches: ABOVE_HIGH_WATERMARK, STABLE_OFFSET, COMMITTED_READ, CAUSE_OUT_OF_RANGE;
     searches: LATEST_BACK, BY_TIME;

@@ -576,7 +576,7 @@ async fn replace_leader(
     until_serving(context, what).await
 }
 
-/// Requires that the transactions of the operation `steps` end, and that its topics can be read.
+/// Requires that the transactional ids and the topics of the operation `steps` still work.
 async fn read_after_steps(context: &RunContext, plan: &Plan) -> Result<(), String> {
     if !plan.has_steps() {
         return Ok(());

@@ -34,7 +34,7 @@ pub const ADMIN_TOPICS: Range<u16> = 20_000..30_000;
 /// The topic with altered retention, segments and cleanup policy.
 pub const ALTERED: &str = "altered";
 /// The topics of the operation `steps`, which deletes them too. The first one is compacted.
-pub const OF_STEPS: [&str; 2] = ["steps-a", "steps-b"];
+pub const OF_STEPS: [&str; 2] = ["steps.a", "steps_b"];
 
 /// A partition of a plan's topic.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -364,9 +364,15 @@ impl Replica {
 
     /// Raises the high watermark if possible, and returns whether it rose.
     fn advance(&mut self, now: Instant, actions: &mut Vec<Action>) -> bool {
+        let reached = self.reached(now);
+        reached.is_some_and(|reached| self.raise(reached, actions))
+    }
+
+    /// How high the high watermark may be, if that is known.
+    fn reached(&self, now: Instant) -> Option<HighWatermark> {
         let own_end = self.own_end();
         let log_end = self.log_end;
-        let reached = match &self.role {
+        match &self.role {
             Role::Idle => None,
             Role::Leads(leader) => {
                 watermark::reached(leader, own_end, log_end, self.config, &self.active, now)
@@ -374,8 +380,7 @@ impl Replica {
             Role::Follows { high_watermark, .. } => {
                 Some(HighWatermark(high_watermark.offset().min(own_end.offset())))
             }
-        };
-        reached.is_some_and(|reached| self.raise(reached, actions))
+        }
     }
 
     /// Raises the high watermark to `reached`, and returns whether it rose.
@@ -451,7 +456,13 @@ impl React for Replica {
                 self.brokers_changed(active.clone(), now, actions);
                 audit!(self, (self.leader_epoch, active));
             }
-            Event::CheckFollowerLag => self.check_follower_lag(now, actions),
+            Event::CheckFollowerLag => {
+                self.check_follower_lag(now, actions);
+                expensive!(
+                    !self.is_leader() || self.reached(now) <= Some(self.high_watermark),
+                    "a leader commits all that its replicas have reached"
+                );
+            }
             Event::ConfigChanged(config) => self.config_changed(config, now, actions),
         }
 

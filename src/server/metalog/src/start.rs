@@ -607,6 +607,7 @@ async fn recover(
 ) -> Result<Log, (&'static str, LogError)> {
     match Log::open_with(disk, points, names::DIR, config.log, rt.now().wall).await {
         Ok((log, report)) => {
+            milena_probe::always!(log.violation().is_none(), "a node needs its metadata log");
             tracing::info!(?report, end = %log.log_end_offset(), "metadata log recovered");
             Ok(log)
         }

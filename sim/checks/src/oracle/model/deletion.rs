@@ -60,7 +60,10 @@ pub(super) fn check_reply(
             let to = entries.rfind(|one| one.partition_index == index)?.offset;
 
             let named = (topic.name.as_str(), TopicId::ZERO);
-            let (partition, views) = ledger.asked_of(machine, reply.call.at, named, index)?;
+            let Some((partition, views)) = ledger.asked_of(machine, reply.call.at, named, index)
+            else {
+                continue;
+            };
             let start = views.last()?.log_start.get().min(answer.low_watermark);
             verdicts.require(&LOG_START, start >= to, || {
                 format!(

@@ -7,13 +7,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use milena_batch::Record;
 use milena_broker::{PartitionStep, ReplicaView};
-use milena_types::{Offset, PartitionIndex, TopicId, TopicIdPartition, TopicPartition};
+use milena_types::{NodeId, Offset, PartitionIndex, TopicId, TopicIdPartition, TopicPartition};
 use milena_wire::Str;
 use milena_wire::group_record::GroupRecord;
 
 use super::partition::Partition;
 use super::{Verdicts, deletion, rule, searches};
-use crate::oracle::state::written::Batches;
+use crate::oracle::state::written::{Batches, History};
 use crate::oracle::{Audit, Rule};
 use crate::plan::topics::GROUPS_TOPIC;
 use crate::plan::{DataLoss, Plan};
@@ -22,6 +22,12 @@ pub(crate) const REPEATABLE_READ: Rule = rule(
     "repeatable-read",
     &["L9", "E6 inconsistent-offsets"],
     "A committed record stays at its offset, and every fetch returns it as it was written",
+);
+
+pub(crate) const COMMITTED_IN_SYNC: Rule = rule(
+    "committed-in-sync",
+    &["L4", "L5"],
+    "A leader commits a record only once every member of its ISR has had that record",
 );
 
 /// A group, a partition by its name, and an offset.
@@ -33,6 +39,7 @@ pub(super) struct Ledger {
     partitions: BTreeMap<TopicIdPartition, Partition>,
     unknown: BTreeMap<TopicIdPartition, TopicPartition>,
     pub ignores_logs: bool,
+    machines: BTreeMap<NodeId, usize>,
     /// The log with this name that each machine has opened last, and when it replaced another one.
     opened: BTreeMap<(usize, String), (TopicIdPartition, Duration)>,
     /// Whether each topic of the plan, and whether any other one, may lose committed records.
@@ -61,6 +68,7 @@ impl Ledger {
             partitions: BTreeMap::new(),
             unknown: BTreeMap::new(),
             ignores_logs: false,
+            machines: BTreeMap::new(),
             opened: BTreeMap::new(),
             may_lose,
             others_may_lose: needs_operator || plan.recovers_quorum(),
@@ -122,7 +130,18 @@ impl Ledger {
 
         let machine = audit.node.index();
         match step {
-            PartitionStep::Opens(name) => self.open(machine, *id, name, time),
+            PartitionStep::Opens(name, node) => {
+                self.machines.insert(*node, machine);
+                self.open(machine, *id, name, time);
+            }
+            PartitionStep::Commits(isr) => {
+                if let Some((partition, history)) = self.get(*id).zip(audit.written.get(*id)) {
+                    let members = isr.iter().filter_map(|node| self.machines.get(node));
+                    for member in members {
+                        check_member(partition, history, machine, *member, verdicts);
+                    }
+                }
+            }
             PartitionStep::Stands(view) => {
                 let history = audit.written.get(*id).zip(view.committed_epoch);
                 let own =
@@ -236,6 +255,41 @@ impl Ledger {
     }
 }
 
+/// Checks that the replica on the machine `member` has had what the one on `leader` has just committed.
+fn check_member(
+    partition: &Partition,
+    history: &History,
+    leader: usize,
+    member: usize,
+    verdicts: &mut Verdicts,
+) -> Option<()> {
+    let (_, leads) = partition.views.get(&leader)?.last()?;
+    let committed = history.up_to(Some(leads.committed_epoch?), leads.high_watermark)?;
+    let last = committed.len().checked_sub(1)?;
+
+    let has_batch = |view: &ReplicaView| {
+        let own = view
+            .last_epoch
+            .and_then(|epoch| history.up_to(Some(epoch), view.log_end));
+        let is_same = |own: &Batches| {
+            own.get(last)
+                .is_some_and(|one| one.header == committed[last].header)
+        };
+        view.log_end >= leads.high_watermark && own.is_none_or(is_same)
+    };
+    let views = partition.views.get(&member).into_iter().flatten();
+    let has_had = views.rev().any(|(_, view)| has_batch(view));
+
+    verdicts.require(&COMMITTED_IN_SYNC, has_had, || {
+        let end = leads.high_watermark;
+        format!(
+            "{} is committed up to {end}, which a member of its ISR lacks",
+            partition.name
+        )
+    });
+    Some(())
+}
+
 fn commit_in(record: &Record) -> Option<(Str, i32, i64)> {
     match GroupRecord::decode(record.key.as_ref()?, record.value.as_ref()).ok()? {
         GroupRecord::OffsetCommit(key, value) => Some((key.group, key.partition, value?.offset)),
@@ -259,7 +313,33 @@ fn letter_in(letter: &Record) -> Option<GroupOffset> {
 
 #[cfg(test)]
 mod tests {
-    use crate::oracle::model::story::{Log, plain};
+    use milena_batch::Batch;
+    use milena_types::LeaderEpoch;
+
+    use super::*;
+    use crate::oracle::model::story::{Log, broken, plain};
+
+    #[test]
+    fn a_follower_that_is_behind_keeps_a_record_from_being_committed() {
+        let mut log = Log::of([plain("a"), plain("b")]);
+        let mut history = History::new("t0-0");
+        for batch in &log.partition().batches {
+            history.append(Some(LeaderEpoch(0)), Batch::clone(batch));
+        }
+
+        let mut fires = |log_end| {
+            let view = ReplicaView {
+                log_end,
+                ..log.view()
+            };
+            log.partition_mut()
+                .views
+                .insert(1, vec![(Duration::ZERO, view)]);
+            broken(|all| _ = check_member(log.partition(), &history, 0, 1, all))
+        };
+        assert!(fires(Offset(2)).is_empty());
+        assert_eq!(fires(Offset(1)), ["committed-in-sync"]);
+    }
 
     #[test]
     fn a_committed_batch_is_never_replaced() {

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_broker::Occasion;
-use milena_group::{GroupView, Groups, MemberView, Protocol, Stage};
+use milena_group::{GroupView, Groups, MemberView, Protocol, Request, Stage};
 use milena_types::{ErrorCode, Instant};
 use milena_wire::Str;
 
@@ -120,7 +120,8 @@ impl Members {
             .check_answer(&change)
             .and(group.check_replies(&change))
             .and(group.check_members(&change))
-            .and(group.check_owners(&change));
+            .and(group.check_owners(&change))
+            .and(group.check_timeouts(&change));
         group.advance(change);
 
         // An empty group of another type than the classic one refuses other requests.
@@ -222,6 +223,34 @@ impl Group {
                 let problem =
                     format!("two members of group {group} have the instance id {instance}");
                 return Err(Problem::Zombie(problem));
+            }
+        }
+        Ok(())
+    }
+
+    /// A new member has the timeouts that it has asked for, and not those of its predecessor.
+    fn check_timeouts(&self, change: &Change) -> Result<(), Problem> {
+        let Occasion::Request(_, request) = &change.decision.occasion else {
+            return Ok(());
+        };
+        let (session_ms, rebalance_ms) = match without_user(request) {
+            Request::JoinGroup { request, .. } => (
+                Some(request.session_timeout_ms),
+                request.rebalance_timeout_ms,
+            ),
+            Request::ConsumerHeartbeat { request, .. } => (None, request.rebalance_timeout_ms),
+            _ => return Ok(()),
+        };
+
+        let millis = |span: Duration| span.as_millis() as i32;
+        let members = change.after.members.iter();
+        for (id, member) in members.filter(|(id, _)| !self.view.members.contains_key(*id)) {
+            let has_rebalance =
+                rebalance_ms <= 0 || millis(member.rebalance_timeout) == rebalance_ms;
+            if member.session_timeout.map(millis) != session_ms || !has_rebalance {
+                let problem =
+                    format!("member {id} has other timeouts than it asks for: {member:?}");
+                return Err(Problem::Innocent(problem));
             }
         }
         Ok(())
@@ -421,7 +450,7 @@ fn longest_rebalance(group: &GroupView) -> Duration {
 
 #[cfg(test)]
 mod tests {
-    use milena_group::{Caller, Reply, Request};
+    use milena_group::{Caller, Reply};
     use milena_wire::messages::heartbeat_request::HeartbeatRequest;
     use milena_wire::messages::join_group_request::{JoinGroupRequest, JoinGroupRequestProtocol};
 

@@ -44,7 +44,7 @@ use super::{Audit, Oracle, Rule, WITHIN_PROMISES};
 use crate::observation::{Observation, OfQueue};
 use crate::plan::Plan;
 
-/// The parts of the model that check several rules.
+/// The model of one cluster. The models of offsets and transactions have one rule each, and so are oracles.
 pub(super) struct Kafka {
     ledger: ledger::Ledger,
     writes: writes::Writes,

@@ -140,7 +140,8 @@ impl Partition {
     }
 
     /// The lowest and the highest last stable offset that a replica may have at `high_watermark`. It
-    /// need not know of a transaction whose first record is gone.
+    /// need not know of a transaction whose first record is gone. As in Kafka, a start from a snapshot
+    /// forgets those that have ended, which harms nobody once their markers are committed.
     pub(super) fn stable_offsets(&self, high_watermark: Offset) -> (Offset, Offset) {
         let mut lowest = high_watermark;
         let mut highest = high_watermark;
@@ -148,7 +149,7 @@ impl Partition {
             let marker = transaction.marker;
             if marker.is_none_or(|(offset, _)| offset >= high_watermark) {
                 lowest = lowest.min(transaction.first());
-                if !self.may_be_gone(transaction.first()) {
+                if marker.is_none() && !self.may_be_gone(transaction.first()) {
                     highest = highest.min(transaction.first());
                 }
             }

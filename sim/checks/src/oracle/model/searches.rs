@@ -78,7 +78,10 @@ pub(super) fn check_reply(
             };
 
             let named = (topic.name.as_str(), TopicId::ZERO);
-            let (partition, views) = ledger.asked_of(machine, reply.call.at, named, index)?;
+            let Some((partition, views)) = ledger.asked_of(machine, reply.call.at, named, index)
+            else {
+                continue;
+            };
             answer.check(partition, &views, verdicts);
         }
     }

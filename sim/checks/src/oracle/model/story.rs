@@ -198,7 +198,7 @@ impl Entry {
 
     fn build(&self, offset: Offset) -> Bytes {
         let time = Timestamp(self.time);
-        let mut builder = BatchBuilder::new(Compression::None);
+        let mut builder = BatchBuilder::new(Compression::None).leader_epoch(LeaderEpoch(0));
         if let Some(id) = self.transaction {
             builder = builder.producer(id, ProducerEpoch(0), Sequence(0));
             builder = builder.transactional(true);
@@ -290,8 +290,9 @@ impl Log {
             is_leader: true,
             log_start: Offset::ZERO,
             high_watermark: end,
-            committed_epoch: None,
+            committed_epoch: Some(LeaderEpoch(0)),
             log_end: end,
+            last_epoch: Some(LeaderEpoch(0)),
         }
     }
 

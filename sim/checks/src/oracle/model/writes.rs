@@ -81,12 +81,12 @@ impl Writes {
                 self.open.insert(replica, (*header, due));
             }
             // The node has ended in the middle of an append.
-            PartitionStep::Opens(_) => _ = self.open.remove(&replica),
+            PartitionStep::Opens(..) => _ = self.open.remove(&replica),
             PartitionStep::Answers(answer) => {
                 let (header, due) = self.open.remove(&replica)?;
                 check_answer(&header, due, *answer, verdicts);
             }
-            PartitionStep::Stands(_) | PartitionStep::Deletes(_) => {}
+            _ => {}
         }
         Some(())
     }

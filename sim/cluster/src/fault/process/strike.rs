@@ -40,9 +40,9 @@ pub(crate) const FAMILY: Family = Family {
 
 arguments! {
     struct Strike {
-        /// How long it lasts at most, in percent of a broker's session. It ends `delay_us` after the
+        /// How long it lasts at most, in tenths of a broker's session. It ends `delay_us` after the
         /// others have taken the role from the node.
-        percent: u32,
+        tenths: u32,
         delay_us: Duration,
         role: Role,
         after: After,
@@ -90,10 +90,10 @@ fn draw(schedule: &mut FaultSchedule<'_>) {
     for number in 2..STRIKES + 2 {
         let is_noticed = schedule.random.below(3) > 0;
         let strike = Strike {
-            percent: if is_noticed {
-                400
+            tenths: if is_noticed {
+                40
             } else {
-                schedule.random.between(50, 100) as u32
+                schedule.random.between(5, 10) as u32
             },
             delay_us: Duration::from_micros(schedule.span(100, 100_000)),
             role: schedule.pick(&[Role::Leader, Role::Leader, Role::Follower, Role::Controller]),
@@ -135,7 +135,7 @@ async fn strike(cluster: Cluster, args: Strike) {
     );
     cluster.did(NAME);
 
-    let longest = session * args.percent / 100;
+    let longest = session * args.tenths / 10;
     let reaction = async {
         while !has_lost_role(&cluster, args.role) {
             world.sleep(POLL_INTERVAL).await;

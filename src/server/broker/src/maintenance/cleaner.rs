@@ -444,7 +444,7 @@ impl Partition {
             // the files that are left are removed when the log is opened next
             return Err(CleanError::Stopped("the log directory failed"));
         }
-        let Some(log) = writer.as_mut() else {
+        let Some(log) = writer.as_mut().filter(|_| !self.is_stopped()) else {
             new.discard().await;
             return Err(CleanError::Stopped("the log was closed"));
         };

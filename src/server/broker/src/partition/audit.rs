@@ -3,15 +3,17 @@
 use milena_batch::BatchHeader;
 use milena_log::producers::ProducerEntry;
 use milena_probe::audit;
-use milena_types::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
+use milena_types::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicPartition};
 
 use super::State;
 
 /// A step of a replica.
 #[derive(Debug)]
 pub enum PartitionStep {
-    /// It has opened its log, which has this name.
-    Opens(TopicPartition),
+    /// It has opened its log, which has this name, on this node.
+    Opens(TopicPartition, NodeId),
+    /// It has raised its high watermark as the leader of this ISR.
+    Commits(Vec<NodeId>),
     /// It answers from this state from now on.
     Stands(ReplicaView),
     /// It is about to delete the records below this offset on request.
@@ -42,6 +44,8 @@ pub struct ReplicaView {
     pub committed_epoch: Option<LeaderEpoch>,
     /// The end of its log.
     pub log_end: Offset,
+    /// The leader epoch of its last record, unless that is deleted.
+    pub last_epoch: Option<LeaderEpoch>,
 }
 
 impl State {
@@ -55,13 +59,15 @@ impl State {
 
     fn replica_view(&self) -> ReplicaView {
         let high_watermark = self.replica.high_watermark().offset();
+        let log_end = self.view.log_end_offset.offset();
         ReplicaView {
             leader_epoch: self.replica.leader_epoch(),
             is_leader: self.replica.is_leader(),
             log_start: self.view.log_start_offset.offset(),
             high_watermark,
             committed_epoch: self.view.epoch_at(high_watermark.plus(-1)),
-            log_end: self.view.log_end_offset.offset(),
+            log_end,
+            last_epoch: self.view.epoch_at(log_end.plus(-1)),
         }
     }
 }

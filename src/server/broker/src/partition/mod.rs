@@ -170,7 +170,7 @@ pub(crate) struct State {
     /// The replicas outside the ISR that have all committed records (KIP-966).
     pub(crate) elr: Vec<NodeId>,
     /// The first invariant that the core or the log has broken.
-    violation: Option<Violation>,
+    pub(crate) violation: Option<Violation>,
     /// Whether the core has given up its role because of `violation`.
     has_resigned: bool,
 }
@@ -315,7 +315,7 @@ impl Partition {
             has_resigned: false,
         };
 
-        audit!(&id, PartitionStep::Opens(name.clone()));
+        audit!(&id, PartitionStep::Opens(name.clone(), services.node_id));
         state.show_view();
 
         let topics = &services.counters.traffic;
@@ -494,6 +494,9 @@ impl Partition {
                 }
                 Action::AdvanceHighWatermark { .. } => {
                     has_advanced = true;
+                    if let Some(leads) = state.replica.leadership() {
+                        audit!(&self.id, PartitionStep::Commits(leads.isr.to_vec()));
+                    }
                     state.fetcher.notify();
                 }
                 Action::ReviewFetch => state.fetcher.notify(),

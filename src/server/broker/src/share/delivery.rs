@@ -265,10 +265,10 @@ impl Delivery {
     /// Logs that the core has broken an invariant, and returns the error that ends the delivery.
     pub(super) fn violated(&self, violation: &Violation) -> ShareError {
         tracing::error!(
-        group = %self.group_id,
-        partition = %self.partition.name,
-        reason = %violation,
-        "a share partition is unloaded"
+            group = %self.group_id,
+            partition = %self.partition.name,
+            reason = %violation,
+            "a share partition is unloaded"
         );
         ErrorCode::UnknownServerError.into()
     }

@@ -329,7 +329,13 @@ impl Driver {
 
         let end = loop {
             match self.log.truncate_to(to).await {
-                Ok(end) => break end,
+                Ok(end) => {
+                    always!(
+                        self.log.violation().is_none(),
+                        "a node needs its metadata log"
+                    );
+                    break end;
+                }
                 Err(LogError::NoSpace { .. }) if !self.inbox.is_to_stop() => {
                     space::make_room(&self.rt, &self.reserve).await;
                 }

@@ -17,7 +17,7 @@ use milena_wire::messages::produce_request::{
 };
 use milena_wire::{Records, Str};
 
-use super::{Actor, Partition, Target};
+use super::{Actor, IDS, Partition, TOPICS, Target};
 use crate::oracle::batches_in;
 use crate::workload::RunContext;
 
@@ -206,10 +206,25 @@ impl Actor {
     }
 }
 
-/// Reads the shared topics with read_committed. An error says what cannot be read to its end yet.
+/// Takes over all shared names, and reads the topics with read_committed. An error says what does not
+/// work yet.
 pub(crate) async fn read_everything(context: &RunContext, runtime: &Runtime) -> Result<(), String> {
     let mut actor = Actor::new(context, runtime, 0, 1_000);
+    for id in IDS {
+        actor
+            .take_over(id)
+            .await
+            .ok_or(format!("no producer gets the id {id}"))?;
+    }
+
     actor.list_topics().await.ok_or("topics cannot be listed")?;
+    if let Some(name) = TOPICS
+        .iter()
+        .find(|name| !actor.topics.contains_key(**name))
+    {
+        actor.create_topic(Str::from(*name)).await;
+        return Err(format!("the topic {name} cannot be created"));
+    }
 
     for (topic, info) in actor.topics.clone() {
         for index in info.partitions.keys() {

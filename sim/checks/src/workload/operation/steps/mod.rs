@@ -73,8 +73,8 @@ async fn run(context: RunContext, runtime: Runtime, args: StepsArgs) {
 
         // Changes of topics are rare, or nothing else could last.
         let subject = match actor.random.below(40) {
-            0..28 => args.mostly,
-            28 => Subject::Topics,
+            0..22 => args.mostly,
+            22 => Subject::Topics,
             _ => actor.pick(&Subject::ALL[..4]),
         };
         let answered = match subject {
@@ -173,9 +173,9 @@ impl Actor {
 
     /// Waits before the next step. Now and then a client is silent for about as long as its timeouts.
     async fn pause(&mut self) {
-        let usual_us = self.scale_ms as u64 * 100;
+        let usual_us = self.scale_ms as u64 * 75;
         let longest_us = if self.one_in(30) {
-            usual_us * 20
+            usual_us * 27
         } else {
             usual_us
         };
@@ -189,7 +189,9 @@ impl Actor {
 
     /// One partition of its topics. If the client misses a shared topic, it creates it instead.
     async fn partition(&mut self) -> Option<Partition> {
-        let topic = Str::from(self.pick(self.topic_names));
+        // Steps meet more often if most of them are about one partition.
+        let place = self.pick(&[0, 0, 1]) % self.topic_names.len();
+        let topic = Str::from(self.topic_names[place]);
         if !self.topics.contains_key(&topic) || self.one_in(10) {
             self.list_topics().await?;
         }
@@ -200,7 +202,8 @@ impl Actor {
             }
             return None;
         };
-        let index = self.random.below(known.partitions.len().max(1) as u64);
+        let count = known.partitions.len().max(1) as u64;
+        let index = self.random.below(count).min(self.random.below(count));
         Some(Partition {
             topic_id: known.id,
             topic,

@@ -98,6 +98,19 @@ impl Actor {
         Some(())
     }
 
+    /// Starts a new producer with the transactional `id`. `None` unless that succeeds.
+    pub(super) async fn take_over(&mut self, id: &'static str) -> Option<()> {
+        let request = InitProducerIdRequest {
+            transactional_id: Some(id.into()),
+            transaction_timeout_ms: self.scale_ms,
+            ..Default::default()
+        };
+        let response = self
+            .send(Target::Transaction(id.into()), 4, request)
+            .await?;
+        (response.error_code == 0).then_some(())
+    }
+
     async fn write_as_producer(&mut self) -> Option<()> {
         let partition = self.partition().await?;
         let id = Some(self.producer.transactional_id.clone()).filter(|id| !id.is_empty());

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use milena_probe::{contain, expensive, sometimes, verify};
+use milena_probe::{always, expensive, sometimes};
 use milena_types::{DirectoryId, NodeId, PartitionIndex, TopicId};
 use milena_wire::messages::partition_change_record::PartitionChangeRecord;
 
@@ -198,9 +198,8 @@ impl Change<'_> {
             return None;
         }
 
-        // The state before comes from the log. A partition that it has made inconsistent stays as it is.
-        let ((), violation) = contain(|| self.check_record(&record));
-        violation.is_none().then_some(record)
+        self.check_record(&record);
+        Some(record)
     }
 
     /// The new ELR: the replicas that left an ISR that is now smaller than `min.insync.replicas`.
@@ -318,7 +317,7 @@ impl Change<'_> {
         let fenced = after
             .leader
             .is_some_and(|leader| !(self.acceptable)(leader));
-        verify!(
+        always!(
             !fenced || record.leader == NO_LEADER_CHANGE,
             "elected a replica that cannot lead: {record:?}"
         );
@@ -326,9 +325,9 @@ impl Change<'_> {
         let in_sync = after
             .leader
             .is_none_or(|leader| after.isr.contains(&leader));
-        verify!(in_sync, "L12: {after:?} from {record:?}");
+        always!(in_sync, "L12: {after:?} from {record:?}");
         let disjoint = after.elr.iter().all(|replica| !after.isr.contains(replica));
-        verify!(disjoint, "L12: {after:?} from {record:?}");
+        always!(disjoint, "L12: {after:?} from {record:?}");
 
         let before = self.partition;
         let was_complete =
@@ -353,13 +352,13 @@ impl Change<'_> {
         );
 
         if let Some(unclean) = self.unclean_shutdown {
-            verify!(
+            always!(
                 after.leader != Some(unclean),
                 "elected a replica after its unclean shutdown: {after:?}"
             );
 
             let is_eligible = after.elr.contains(&unclean) || after.isr.contains(&unclean);
-            verify!(
+            always!(
                 !is_eligible || !self.remember_eligible,
                 "KIP-966: {after:?}"
             );

@@ -4,7 +4,7 @@
 //! Unlike in Kafka, the batches on both sides of a hole get the same entry twice (see `witness`).
 
 use milena_batch::{BatchHeader, MAGIC};
-use milena_probe::{expensive, verify};
+use milena_probe::{always, expensive};
 use milena_types::{Offset, Timestamp};
 
 use super::{Growing, OffsetEntry, TimeEntry, relative};
@@ -138,13 +138,7 @@ impl IndexBuilder {
 
     /// Adds the next batch of the segment, without regard to holes.
     pub fn batch(&mut self, batch: BatchShape) {
-        if !verify!(
-            batch.last_offset >= self.base,
-            "{batch:?} lies in the segment at {}",
-            self.base
-        ) {
-            return;
-        }
+        always!(batch.last_offset >= self.base);
         if self.first_timestamp.is_none() {
             self.first_timestamp = Some(batch.max_timestamp);
         }
@@ -172,14 +166,9 @@ impl IndexBuilder {
             .rev()
             .take_while(|number| self.offsets.get(*number) == entry)
             .count();
-        // The last entry may come from a file. An index stays searchable without the new one.
-        if let Some(last) = self.offsets.last().filter(|last| *last != entry)
-            && !verify!(
-                last.relative_offset < entry.relative_offset && last.position < entry.position,
-                "an index ascends: {entry:?} after {last:?}"
-            )
-        {
-            return;
+        if let Some(last) = self.offsets.last().filter(|last| *last != entry) {
+            always!(last.relative_offset < entry.relative_offset);
+            always!(last.position < entry.position);
         }
 
         // Kafka's tools take a second entry of zeroes for the end of the index.
