@@ -21,7 +21,7 @@ use std::cell::RefCell;
 use std::fmt;
 use std::rc::Rc;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 pub use digest::Digest;
 
@@ -59,8 +59,8 @@ thread_local! {
 
 static REPORT: OnceLock<fn(&Violation)> = OnceLock::new();
 
-/// Makes this process survive a failed `verify!`, and passes the first failure of each one to
-/// `report`. A node calls this when it starts. Without it `verify!` panics, so that no unit test
+/// Makes this process survive a failed `verify!`, and passes its failures to `report`, ever more
+/// seldom. A node calls this when it starts. Without it `verify!` panics, so that no unit test
 /// misses a failure.
 pub fn survive_violations(report: fn(&Violation)) {
     REPORT.get_or_init(|| report);
@@ -77,14 +77,14 @@ pub fn contain<T>(step: impl FnOnce() -> T) -> (T, Option<Violation>) {
 /// The place of one `verify!`.
 #[doc(hidden)]
 pub struct Site {
-    is_reported: AtomicBool,
+    failures: AtomicU64,
 }
 
 impl Site {
     #[expect(clippy::new_without_default, reason = "only statics are made")]
     pub const fn new() -> Site {
         Site {
-            is_reported: AtomicBool::new(false),
+            failures: AtomicU64::new(0),
         }
     }
 
@@ -97,7 +97,8 @@ impl Site {
         };
 
         let violation = Violation(format!("{what} (at {})", std::panic::Location::caller()).into());
-        if !self.is_reported.swap(true, Ordering::Relaxed) {
+        let count = self.failures.fetch_add(1, Ordering::Relaxed) + 1;
+        if count.is_power_of_two() {
             report(&violation);
         }
         VIOLATION.with_borrow_mut(|first| {
@@ -164,7 +165,7 @@ macro_rules! always {
 /// States an invariant of state that came from a peer, a client or a disk, and returns whether it
 /// holds. Every replica gets the same data, so a panic would end them all.
 ///
-/// A failure panics in the simulator and in tests. In production it is logged once, the enclosing
+/// A failure panics in the simulator and in tests. In production it is logged, the enclosing
 /// [`contain`] returns it, and the code goes on: what follows must not panic.
 #[macro_export]
 macro_rules! verify {
@@ -299,7 +300,7 @@ mod tests {
                 .contains("5 is odd (at src/base/probe/")
         );
         assert!(inner.unwrap().to_string().contains("9 is odd"));
-        assert_eq!(REPORTS.get(), 1);
+        assert_eq!(REPORTS.get(), 3);
 
         install(Some(Rc::new(Spy::default())));
         assert!(std::panic::catch_unwind(|| contain(|| is_even(1))).is_err());

@@ -2,17 +2,14 @@
 //! committed metadata (D9). If the metadata changed while the request was under way, or a broker
 //! was behind, the refusal may be right for another state, and is not checked.
 
-use std::collections::BTreeMap;
-
 use milena_metadata::{Image, Topic};
 use milena_security::sasl::{Credentials, ScramMechanism};
 use milena_types::{ErrorCode, NodeId, PartitionIndex};
-use milena_wire::messages::add_raft_voter_request::AddRaftVoterRequest;
+use milena_wire::ApiKey;
 use milena_wire::messages::alter_partition_reassignments_request::AlterPartitionReassignmentsRequest;
 use milena_wire::messages::alter_user_scram_credentials_request::AlterUserScramCredentialsRequest;
 use milena_wire::messages::create_topics_request::CreateTopicsRequest;
 use milena_wire::messages::produce_request::ProduceRequest;
-use milena_wire::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
 use milena_wire::messages::update_features_request::UpdateFeaturesRequest;
 
 use super::logs::batches;
@@ -52,7 +49,7 @@ pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
         default_replicas: usize::from(plan.replicas()),
         controllers: plan.voters().len(),
         recovers_fixed_voters: plan.recovers_quorum() && !plan.dynamic_quorum,
-        voter_changes: BTreeMap::new(),
+        voter_changes: 0,
     })
 }
 
@@ -63,17 +60,17 @@ struct AdminCause {
     controllers: usize,
     /// Whether a recovery takes `kraft.version` back to 0, after a client has raised it.
     recovers_fixed_voters: bool,
-    /// How many requests have tried to add or remove each voter.
-    voter_changes: BTreeMap<i32, u32>,
+    /// How many requests have tried to add or remove a voter.
+    voter_changes: u32,
 }
 
 impl Oracle for AdminCause {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         match seen {
             Observation::Asked(call) => {
-                if let Some(voter) = changed_voter(call) {
-                    *self.voter_changes.entry(voter).or_default() += 1;
-                }
+                let changes_voter =
+                    matches!(call.api, ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter);
+                self.voter_changes += u32::from(changes_voter);
             }
             Observation::Answered(reply) => {
                 for code in errors_about(reply, Subject::Admin) {
@@ -126,9 +123,9 @@ impl AdminCause {
                 "its topics are neither copies nor protected",
             ),
             ErrorCode::DuplicateVoter | ErrorCode::VoterNotFound => {
-                // clients look at the voters first, so another request must have come in between
-                let requests = self.voter_changes.get(&changed_voter(call)?)?;
-                (*requests > 1, "nobody else has changed this voter")
+                // Clients look at the voters first, so another request must have come in between. If
+                // that has removed another voter, this one may be the last, which stays.
+                (self.voter_changes > 1, "nobody else has changed the voters")
             }
             _ => (
                 exceeds_limit(call, image, self.broker_batch_limit),
@@ -163,13 +160,6 @@ impl AdminCause {
             .brokers()
             .filter(|broker| broker.is_active() && broker.takes_partitions());
         usable.count() < needed
-    }
-}
-
-fn changed_voter(call: &Call) -> Option<i32> {
-    match call.request::<AddRaftVoterRequest>() {
-        Some(request) => Some(request.voter_id),
-        None => Some(call.request::<RemoveRaftVoterRequest>()?.voter_id),
     }
 }
 

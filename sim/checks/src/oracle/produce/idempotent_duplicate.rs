@@ -2,7 +2,7 @@
 //!
 //! A replica that begins at the leader's log start knows nothing of the batches before it. If it
 //! then leads, it stores a retry of such a batch again, as Kafka 4.3 does. The first copy is deleted
-//! by then, so no single read has both.
+//! by then, so no single read has both. The copy of a log for another disk is such a replica too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,7 +39,7 @@ impl IdempotentDuplicate {
         IdempotentDuplicate {
             producers: idempotent(plan),
             places: BTreeMap::new(),
-            has_replicas: plan.nodes > 1,
+            has_replicas: plan.nodes > 1 || !plan.moved().is_empty(),
             trimmed: Trimmed::new(plan),
         }
     }
@@ -100,6 +100,7 @@ impl Oracle for IdempotentDuplicate {
 #[cfg(test)]
 mod tests {
     use crate::oracle::history::*;
+    use crate::plan::Plan;
 
     #[test]
     fn a_second_copy_is_allowed_only_if_a_replica_may_have_missed_the_first() {
@@ -121,7 +122,11 @@ mod tests {
             1,
             vec![at(0, a), at(1, a)]
         ));
-        assert!(is_reported(plan(), 1, vec![at(1, a)]));
+        let lone = Plan {
+            acts: Vec::new(),
+            ..plan()
+        };
+        assert!(is_reported(lone, 1, vec![at(1, a)]));
     }
 
     #[test]
