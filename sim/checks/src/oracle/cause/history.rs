@@ -66,7 +66,7 @@ impl Wire {
     }
 
     /// A record of an idempotent producer. Its offset is its sequence.
-    pub(super) fn produce(self, sequence: i32, code: ErrorCode) -> Wire {
+    pub(crate) fn produce(self, sequence: i32, code: ErrorCode) -> Wire {
         let mut batch = BatchBuilder::new(Compression::None).producer(
             ProducerId(PRODUCER),
             ProducerEpoch(0),

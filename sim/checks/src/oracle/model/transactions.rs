@@ -455,7 +455,7 @@ mod tests {
 
     #[test]
     fn a_write_that_only_its_partition_refuses_is_reported() {
-        let refused = Wire::default().write_at(11, 0, ErrorCode::InvalidTxnState);
+        let refused = Wire::default().produce(0, ErrorCode::InvalidTxnState);
         assert_eq!(refused.fires(), ["cause-transaction"]);
     }
 }
