@@ -60,6 +60,5 @@ pub use partition::refused::Refused;
 pub use partition::{Partition, Standing};
 pub use placement::stopped_logs::{StoppedLog, StoppedLogs};
 pub use service::{BrokerService, SERVED};
-pub use share::DeliveryEpochs;
-pub use share::audit::{AcknowledgedRange, ShareDecision, ShareStep};
+pub use share::audit::{AcknowledgedRange, DeliveryEpochs, ShareDecision, ShareStep};
 pub use snapshot::{Hosted, Snapshot};

@@ -19,7 +19,6 @@ use milena_log::txn_index::AbortedTxn;
 use milena_log::{Log, LogStep};
 use milena_types::{Offset, Timestamp, TopicIdPartition};
 
-use super::fetches::COMMITTED_READ;
 use super::ledger::Ledger;
 use super::partition::{Fate, Partition, Transaction, is_same_record};
 use super::{Verdicts, rule};
@@ -32,6 +31,11 @@ pub(crate) const LATEST_VALUE: Rule = rule(
     &["L16"],
     "Compaction keeps the newest record of every key, keeps tombstones and markers for \
      `delete.retention.ms`, and removes what is replaced",
+);
+pub(crate) const COMMITTED_READ: Rule = rule(
+    "committed-read",
+    &["X1", "X2", "T5"],
+    "A fetch with read_committed lets a consumer skip the aborted records, and no others",
 );
 pub(crate) const COMPACTED_READ: Rule = rule(
     "compacted-read",

@@ -4,45 +4,23 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use milena_broker::ReplicaView;
 use milena_log::{Log, LogStep, Retention};
 use milena_types::{Offset, TopicId, TopicIdPartition};
 use milena_wire::messages::delete_records_request::DeleteRecordsRequest;
 
-use super::ledger::Ledger;
+use super::ledger::{LOG_START, Ledger};
 use super::partition::Partition;
 use super::{Verdicts, rule};
 use crate::observation::Reply;
 use crate::oracle::state::written::{Batches, last_epoch, partition_of};
 use crate::oracle::{Audit, Rule};
 
-pub(crate) const LOG_START: Rule = rule(
-    "log-start",
-    &["L17"],
-    "A log starts where a deletion has ended, is served only from there, and never starts earlier \
-     again",
-);
 pub(crate) const RETAINED: Rule = rule(
     "retained",
     &["L17", "T1"],
     "Retention deletes the committed segments beyond `retention.ms` or `retention.bytes`, and nothing \
      else",
 );
-
-/// Checks a change of the state of a replica.
-pub(super) fn check_start(
-    partition: &Partition,
-    before: &ReplicaView,
-    after: &ReplicaView,
-    verdicts: &mut Verdicts,
-) {
-    // One of several replicas may be replaced by a new one, which begins where its leader does.
-    if partition.views.len() == 1 {
-        verdicts.require(&LOG_START, after.log_start >= before.log_start, || {
-            format!("{} goes from {before:?} to {after:?}", partition.name)
-        });
-    }
-}
 
 /// Checks a deletion that the broker on `machine` has answered.
 pub(super) fn check_reply(
@@ -246,16 +224,5 @@ mod tests {
             assert!(right.is_empty());
             assert_eq!(wrong, ["retained"]);
         }
-    }
-
-    #[test]
-    fn a_lone_replica_never_starts_earlier() {
-        let log = Log::of([plain("a")]);
-        let later = ReplicaView {
-            log_start: Offset(1),
-            ..log.view()
-        };
-        let fires = broken(|all| check_start(log.partition(), &later, &log.view(), all));
-        assert_eq!(fires, ["log-start"]);
     }
 }

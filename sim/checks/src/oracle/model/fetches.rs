@@ -9,11 +9,9 @@ use milena_wire::Records;
 use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest};
 use milena_wire::messages::fetch_response::PartitionData;
 
-use super::cleaning::{COMPACTED_READ, check_content};
-use super::deletion::LOG_START;
-use super::ledger::{Ledger, REPEATABLE_READ};
+use super::cleaning::{COMMITTED_READ, COMPACTED_READ, check_content};
+use super::ledger::{LATEST_BACK, LOG_START, Ledger, REPEATABLE_READ};
 use super::partition::{Fate, Partition};
-use super::searches::LATEST_BACK;
 use super::{Verdicts, rule};
 use crate::observation::Reply;
 use crate::oracle::Rule;
@@ -29,11 +27,6 @@ pub(crate) const STABLE_OFFSET: Rule = rule(
     &["X3", "L7"],
     "The last stable offset is the start of the first open transaction, limits reads with \
      read_committed, and never goes back for clients",
-);
-pub(crate) const COMMITTED_READ: Rule = rule(
-    "committed-read",
-    &["X1", "X2", "T5"],
-    "A fetch with read_committed lets a consumer skip the aborted records, and no others",
 );
 pub(crate) const CAUSE_OUT_OF_RANGE: Rule = rule(
     "cause-out-of-range",

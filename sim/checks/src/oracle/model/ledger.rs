@@ -12,11 +12,11 @@ use milena_wire::Str;
 use milena_wire::group_record::GroupRecord;
 
 use super::partition::Partition;
-use super::{Verdicts, deletion, rule, searches};
+use super::{Verdicts, rule};
 use crate::oracle::state::written::{Batches, History};
 use crate::oracle::{Audit, Rule};
 use crate::plan::topics::GROUPS_TOPIC;
-use crate::plan::{DataLoss, Plan};
+use crate::plan::{DataLoss, Plan, PlanPartition};
 
 pub(crate) const REPEATABLE_READ: Rule = rule(
     "repeatable-read",
@@ -28,6 +28,20 @@ pub(crate) const COMMITTED_IN_SYNC: Rule = rule(
     "committed-in-sync",
     &["L4", "L5"],
     "A leader commits a record only once every member of its ISR has had that record",
+);
+
+pub(crate) const LOG_START: Rule = rule(
+    "log-start",
+    &["L17"],
+    "A log starts where a deletion has ended, is served only from there, and never starts earlier \
+     again",
+);
+
+pub(crate) const LATEST_BACK: Rule = rule(
+    "latest-back",
+    &["L6"],
+    "A leader's high watermark never falls, and its latest offset is never below that of an earlier \
+     leader",
 );
 
 /// A group, a partition by its name, and an offset.
@@ -86,8 +100,10 @@ impl Ledger {
     }
 
     /// A partition of a topic that is never created twice.
-    pub(super) fn named(&self, name: &TopicPartition) -> Option<&Partition> {
-        self.partitions.values().find(|one| one.name == *name)
+    pub(super) fn named(&self, name: PlanPartition) -> Option<&Partition> {
+        let topic = name.topic();
+        let mut all = self.partitions.values();
+        all.find(|one| one.name.topic == topic && one.name.partition == name.index())
     }
 
     pub(super) fn knows(&self, name: &str) -> bool {
@@ -236,8 +252,7 @@ impl Ledger {
             if *before == view {
                 return None;
             }
-            deletion::check_start(partition, before, &view, verdicts);
-            searches::check_end(partition, before, &view, verdicts);
+            check_change(partition, before, &view, verdicts);
         }
 
         if view.is_leader {
@@ -252,6 +267,25 @@ impl Ledger {
     fn forget(&mut self, id: TopicIdPartition) {
         let partition = self.partitions.remove(&id);
         self.unknown.extend(partition.map(|known| (id, known.name)));
+    }
+}
+
+/// Checks a change of the state of a replica.
+fn check_change(
+    partition: &Partition,
+    before: &ReplicaView,
+    after: &ReplicaView,
+    verdicts: &mut Verdicts,
+) {
+    let problem = || format!("{} goes from {before:?} to {after:?}", partition.name);
+
+    // One of several replicas may be replaced by a new one, which begins where its leader does.
+    if partition.views.len() == 1 {
+        verdicts.require(&LOG_START, after.log_start >= before.log_start, problem);
+    }
+    if before.is_leader && after.is_leader && before.leader_epoch == after.leader_epoch {
+        let holds = after.high_watermark >= before.high_watermark;
+        verdicts.require(&LATEST_BACK, holds, problem);
     }
 }
 
@@ -339,6 +373,23 @@ mod tests {
         };
         assert!(fires(Offset(2)).is_empty());
         assert_eq!(fires(Offset(1)), ["committed-in-sync"]);
+    }
+
+    #[test]
+    fn a_lone_leader_never_goes_back() {
+        let log = Log::of([plain("a")]);
+        let fires = |before| broken(|all| check_change(log.partition(), &before, &log.view(), all));
+
+        let started_later = ReplicaView {
+            log_start: Offset(1),
+            ..log.view()
+        };
+        let committed_more = ReplicaView {
+            high_watermark: Offset(2),
+            ..log.view()
+        };
+        assert_eq!(fires(started_later), ["log-start"]);
+        assert_eq!(fires(committed_more), ["latest-back"]);
     }
 
     #[test]

@@ -22,7 +22,6 @@ use super::{Verdicts, rule};
 use crate::observation::{self, Reply};
 use crate::oracle::cause::errors_of_queue;
 use crate::oracle::{Audit, Rule};
-use crate::workload::transaction::named;
 
 pub(crate) const DEAD_LETTERS: Rule = rule(
     "dead-letters",
@@ -248,7 +247,7 @@ pub(super) fn check_job(
     value: &Option<Bytes>,
     verdicts: &mut Verdicts,
 ) {
-    if let Some(log) = ledger.named(&named(job.tp)) {
+    if let Some(log) = ledger.named(job.tp) {
         let is_right = log
             .record(job.offset)
             .is_some_and(|one| one.value == *value);

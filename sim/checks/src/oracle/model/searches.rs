@@ -6,20 +6,13 @@ use milena_broker::ReplicaView;
 use milena_types::{Offset, Timestamp, TopicId};
 use milena_wire::messages::list_offsets_request::ListOffsetsRequest;
 
-use super::deletion::LOG_START;
 use super::fetches::STABLE_OFFSET;
-use super::ledger::Ledger;
+use super::ledger::{LATEST_BACK, LOG_START, Ledger};
 use super::partition::{Fate, Partition};
 use super::{Verdicts, rule};
 use crate::observation::Reply;
 use crate::oracle::Rule;
 
-pub(crate) const LATEST_BACK: Rule = rule(
-    "latest-back",
-    &["L6"],
-    "A leader's high watermark never falls, and its latest offset is never below that of an earlier \
-     leader",
-);
 pub(crate) const BY_TIME: Rule = rule(
     "by-time",
     &["D7"],
@@ -38,21 +31,6 @@ struct Answer {
     reads_committed: bool,
     offset: Offset,
     timestamp: Timestamp,
-}
-
-/// Checks a change of the state of a replica.
-pub(super) fn check_end(
-    partition: &Partition,
-    before: &ReplicaView,
-    after: &ReplicaView,
-    verdicts: &mut Verdicts,
-) {
-    if before.is_leader && after.is_leader && before.leader_epoch == after.leader_epoch {
-        let holds = after.high_watermark >= before.high_watermark;
-        verdicts.require(&LATEST_BACK, holds, || {
-            format!("{} goes from {before:?} to {after:?}", partition.name)
-        });
-    }
 }
 
 /// Checks what the broker on `machine` has answered a consumer.

@@ -11,7 +11,9 @@ use milena_batch::{Batch, BatchBuilder, Compression, EndMarker};
 use milena_broker::{CoordinatorStep, Decision, Leadership, Occasion, ReplicaView};
 use milena_group::{Cluster, FixedCluster, Groups, Reply, Settings};
 use milena_machine::{Decide, Now};
-use milena_types::{Instant, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
+use milena_types::{
+    Instant, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp, TopicPartition,
+};
 
 use super::Verdicts;
 use super::coordinators::{GroupDecision, Model};
@@ -21,9 +23,8 @@ use super::members::Members;
 use super::partition::Partition;
 use crate::oracle::Audit;
 use crate::oracle::history::TP;
-use crate::oracle::state::examples::{PARTITION, on_a_node};
+use crate::oracle::state::examples::{PARTITION, fires, on_a_node};
 use crate::oracle::state::written::{Written, batches_in};
-use crate::workload::transaction::named;
 
 pub(super) const SECOND: Duration = Duration::from_secs(1);
 
@@ -143,7 +144,7 @@ pub(super) fn assert_breaks(request: milena_group::Request, reply: Reply, rule: 
 
         let steps: [&dyn Any; 2] = [&(leadership, loaded), &decision];
         let mut model = Coordinators::default();
-        let fired = broken(|verdicts| {
+        let mut fired = broken(|verdicts| {
             for step in steps {
                 let audit = Audit {
                     node: &node,
@@ -154,6 +155,9 @@ pub(super) fn assert_breaks(request: milena_group::Request, reply: Reply, rule: 
                 model.audit(&audit, verdicts);
             }
         });
+
+        let shown = steps.map(|step| (&story.core as &dyn Any, step));
+        fired.extend(fires(&node, &Written::default(), &shown));
         assert_eq!(fired, [rule]);
     });
 }
@@ -268,7 +272,11 @@ impl Log {
         let view = log.view();
         let verdicts = &mut Verdicts::default();
         let ledger = &mut log.ledger;
-        ledger.open(0, PARTITION, &named(TP), Duration::ZERO);
+        let name = TopicPartition {
+            topic: TP.topic(),
+            partition: TP.index(),
+        };
+        ledger.open(0, PARTITION, &name, Duration::ZERO);
         ledger.follow_commits(PARTITION, &view, Some(&log.batches), verdicts);
         ledger.follow_view(0, PARTITION, (Duration::ZERO, view), verdicts);
         log

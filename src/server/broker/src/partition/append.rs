@@ -238,7 +238,8 @@ impl Partition {
                 Ok(())
             };
             self.state
-                .with_now(|state| self.in_service(state, check_original))?;
+                .with(|state| self.in_service(state, check_original))
+                .await?;
 
             if let Some(batch) = ambiguous {
                 Box::pin(check_duplicate(&log.view(), &batch, appended.base_offset)).await?;

@@ -2,12 +2,20 @@
 //! this runs in production.
 
 use milena_machine::Now;
-use milena_probe::audit;
 use milena_share::partition::{Acknowledgement, Acquired};
-use milena_types::{Isolation, Offset};
+use milena_share::state::ShareKey;
+use milena_types::{Isolation, LeaderEpoch, Offset};
 
-use super::DeliveryEpochs;
-use super::delivery::{Active, Delivery};
+/// The epochs in which a leader delivers a share partition, as `audit!` shows them.
+#[derive(Debug)]
+pub struct DeliveryEpochs {
+    /// The share partition.
+    pub key: ShareKey,
+    /// The epoch of the leader.
+    pub leader_epoch: LeaderEpoch,
+    /// The state epoch that it has read.
+    pub state_epoch: i32,
+}
 
 /// What a leader has decided about the records of a share group.
 #[derive(Debug)]
@@ -61,19 +69,5 @@ impl ShareStep {
             ranges: ranges.collect(),
             is_accepted,
         }
-    }
-}
-
-impl Delivery {
-    /// Shows the core of `active` after `step`.
-    pub(super) fn show(&self, active: &Active, now: Now, step: impl FnOnce() -> ShareStep) {
-        audit!(
-            &active.core,
-            ShareDecision {
-                epochs: self.epochs(active),
-                now,
-                step: step(),
-            }
-        );
     }
 }

@@ -17,7 +17,7 @@ use milena_types::{ErrorCode, Instant, LeaderEpoch};
 use milena_wire::Str;
 
 use super::Shares;
-use super::audit::ShareStep;
+use super::audit::{DeliveryEpochs, ShareDecision, ShareStep};
 use crate::fetch::waiters::Kind;
 use crate::partition::Partition;
 
@@ -56,17 +56,6 @@ pub(super) struct Active {
     /// handed out before it is loaded again.
     pub(super) is_stale: bool,
     pub(super) is_writing_letters: bool,
-}
-
-/// The epochs in which a leader delivers a share partition, as `audit!` shows them.
-#[derive(Debug)]
-pub struct DeliveryEpochs {
-    /// The share partition.
-    pub key: ShareKey,
-    /// The epoch of the leader.
-    pub leader_epoch: LeaderEpoch,
-    /// The state epoch that it has read.
-    pub state_epoch: i32,
 }
 
 /// The error of one partition in a response.
@@ -281,6 +270,18 @@ impl Delivery {
                 audit!(&active.core, self.epochs(active));
             }
         });
+    }
+
+    /// Shows the core of `active` after `step`.
+    pub(super) fn show(&self, active: &Active, now: Now, step: impl FnOnce() -> ShareStep) {
+        audit!(
+            &active.core,
+            ShareDecision {
+                epochs: self.epochs(active),
+                now,
+                step: step(),
+            }
+        );
     }
 
     pub(super) fn epochs(&self, active: &Active) -> DeliveryEpochs {

@@ -30,7 +30,6 @@ use crate::partition::Partition;
 use crate::tier::reads::RemoteReads;
 pub(crate) use dead_letters::DeadLetterWriter;
 use delivery::Delivery;
-pub use delivery::DeliveryEpochs;
 pub(crate) use log_batches::BatchPlace;
 use metrics::ShareCounters;
 
