@@ -116,7 +116,8 @@ pub fn draw_focused(seed: u64, nodes: u16, focus: Focus) -> Plan {
         );
         match focus {
             Focus::Replication => sickness::add_sickness(&mut plan, sickness::OF_REPLICATION),
-            Focus::Queues => lossy_queue::add_lossy_queue(&mut plan),
+            // A small run would replace its faults.
+            Focus::Queues if scale.is_none() => lossy_queue::add_lossy_queue(&mut plan),
             _ => {}
         }
         return with_variations(plan, scale);

@@ -21,9 +21,9 @@ pub(crate) struct FileStorage;
 impl Storage for FileStorage {
     fn mount<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<Arc<dyn Disk>>> {
         Box::pin(async move {
-            let owned_path = path.to_owned();
-            let mount = jobs::ended(spawn_blocking(move || mount(&owned_path))).await?;
-            Ok(Arc::new(HostDisk::new(path, Some(mount))) as Arc<dyn Disk>)
+            let path = path.to_owned();
+            let job = spawn_blocking(move || Ok(HostDisk::new(&path, Some(mount(&path)?))));
+            Ok(Arc::new(jobs::ended(job).await?) as Arc<dyn Disk>)
         })
     }
 
@@ -42,7 +42,10 @@ impl Storage for FileStorage {
                 }
             }
 
-            Ok(Arc::new(HostDisk::new(path, None)) as Arc<dyn Disk>)
+            // A new disk asks its file system about itself, and that can hang.
+            let path = path.to_owned();
+            let job = spawn_blocking(move || Ok(HostDisk::new(&path, None)));
+            Ok(Arc::new(jobs::ended(job).await?) as Arc<dyn Disk>)
         })
     }
 

@@ -112,15 +112,19 @@ struct Context<'a> {
 }
 
 impl Deliveries {
-    pub(super) fn load(name: String, core: &SharePartition) -> Deliveries {
+    pub(super) fn load(name: String, core: &SharePartition, now: Instant) -> Deliveries {
         let mut jobs = BTreeMap::new();
         for batch in core.stored_form() {
+            let count = batch.delivery_count;
             let state = match batch.delivery_state {
-                AVAILABLE => NEW.state,
+                AVAILABLE if count == 0 => NEW.state,
+                // The time of a release is not stored, so its back-off begins again.
+                AVAILABLE => State::Waiting {
+                    until: now.after(backoff(core.settings(), count)),
+                },
                 ARCHIVING => State::GivenUp { needs_letter: true },
                 _ => State::Done,
             };
-            let count = batch.delivery_count;
             let job = Job { state, count };
             let offsets = batch.first_offset..=batch.last_offset;
             jobs.extend(offsets.map(|offset| (Offset(offset), job.clone())));
@@ -162,7 +166,7 @@ impl Deliveries {
             } => self.acknowledge(member, ranges, *is_accepted, &context, verdicts),
             ShareStep::Left(left) => self.release_all(&context, |member, _| member == left),
             ShareStep::Timer => self.release_all(&context, |_, until| until <= now),
-            ShareStep::Loaded | ShareStep::Configured => {}
+            ShareStep::Loaded | ShareStep::Informed => {}
         }
 
         let mut held = 0;
@@ -275,7 +279,7 @@ impl Deliveries {
         for (offset, answer) in answers.filter(|_| is_accepted).unwrap_or_default() {
             let job = self.job(offset);
             let state = match answer {
-                RELEASE => context.released(job.count, context.backoff(job.count)),
+                RELEASE => context.released(job.count, backoff(context.settings, job.count)),
                 REJECT => State::GivenUp { needs_letter: true },
                 RENEW => State::Held {
                     member: member.to_owned(),
@@ -377,13 +381,13 @@ impl Context<'_> {
         let until = self.now.after(backoff);
         State::Waiting { until }
     }
+}
 
-    /// The wait doubles with each delivery.
-    fn backoff(&self, count: i16) -> Duration {
-        let first = self.settings.retry_backoff;
-        let doubled = first.saturating_mul(1 << (count - 1).clamp(0, 30));
-        doubled.min(self.settings.retry_backoff_max.max(first))
-    }
+/// The wait after the delivery number `count`. It doubles with each delivery.
+fn backoff(settings: &Settings, count: i16) -> Duration {
+    let first = settings.retry_backoff;
+    let doubled = first.saturating_mul(1 << (count - 1).clamp(0, 30));
+    doubled.min(settings.retry_backoff_max.max(first))
 }
 
 #[cfg(test)]
@@ -417,7 +421,7 @@ mod tests {
         let log = Log::of([plain("a"), plain("a"), in_transaction(7, "b")]);
         let now = at(Duration::ZERO);
         let core = SharePartition::start_at(Offset::ZERO, SETTINGS, now, &mut Vec::new());
-        let mut model = Deliveries::load(String::new(), &core);
+        let mut model = Deliveries::load(String::new(), &core, now.monotonic);
         let mut context = Context {
             now: Instant(0),
             settings: &SETTINGS,

@@ -19,6 +19,7 @@ use super::{Verdicts, rule};
 use crate::observation::{Call, Reply};
 use crate::oracle::cause::refusal_of_member;
 use crate::oracle::{Audit, Rule};
+use crate::plan::topics::GROUPS_TOPIC;
 
 pub(crate) const CAUSE_GROUP: Rule = rule(
     "cause-group",
@@ -41,7 +42,7 @@ pub(crate) const COMMITTED_OFFSET: Rule = rule(
 #[derive(Default)]
 pub(super) struct Coordinators {
     models: Models<Members>,
-    /// How often coordinators have decided each error, less how often a client has got it.
+    /// How often coordinators have refused a member with each error, less how often a client has got it.
     undelivered: BTreeMap<ErrorCode, u64>,
     /// The epochs and partitions in the heartbeats of each member of a consumer group.
     heartbeats: BTreeMap<Str, BTreeSet<(i32, Option<Partitions>)>>,
@@ -58,8 +59,11 @@ impl Coordinators {
 
     pub(super) fn audit(&mut self, audit: &Audit, verdicts: &mut Verdicts) -> Option<()> {
         if let Some((_, decision)) = audit.of::<Groups, GroupDecision>() {
-            let replies = decision.outcome.replies.iter();
-            for code in replies.filter_map(|(_, reply)| error_in(reply)) {
+            let replies = decision.outcome.replies.iter().map(|(_, reply)| reply);
+            for code in replies
+                .filter(|one| is_about_membership(one))
+                .filter_map(error_in)
+            {
                 *self.undelivered.entry(code).or_default() += 1;
             }
             self.check_heartbeat(decision, verdicts);
@@ -107,24 +111,41 @@ impl Coordinators {
 
         let request = reply.call.request::<OffsetCommitRequest>()?;
         let response = reply.response::<OffsetCommitRequest>()?;
-        let ([sent], [answers]) = (&request.topics[..], &response.topics[..]) else {
-            return None;
-        };
-        for answer in answers.partitions.iter().filter(|one| one.error_code == 0) {
-            let index = answer.partition_index;
-            let asked = sent
-                .partitions
-                .iter()
-                .rfind(|one| one.partition_index == index)?;
-            let commit = (request.group_id.clone(), index, asked.committed_offset);
+        for (sent, answers) in request.topics.iter().zip(&response.topics) {
+            for answer in answers.partitions.iter().filter(|one| one.error_code == 0) {
+                let index = answer.partition_index;
+                let mut entries = sent.partitions.iter();
+                let asked = entries.rfind(|one| one.partition_index == index)?;
+                let commit = (request.group_id.clone(), index, asked.committed_offset);
 
-            let is_committed = ledger.commits.contains(&commit) || !ledger.knows_all();
-            verdicts.require(&COMMITTED_OFFSET, is_committed, || {
-                format!("the commit {commit:?} is acknowledged, and its record is not committed")
-            });
+                // The newest requests have the id of a topic instead of its name.
+                let topics = ledger.commits.get(&commit);
+                let is_committed =
+                    topics.is_some_and(|all| sent.name.is_empty() || all.contains(&sent.name));
+                let holds = is_committed || !ledger.knows_topic(GROUPS_TOPIC);
+                verdicts.require(&COMMITTED_OFFSET, holds, || {
+                    format!(
+                        "the commit {commit:?} is acknowledged, and its record is not committed"
+                    )
+                });
+            }
         }
         Some(())
     }
+}
+
+fn is_about_membership(reply: &milena_group::Reply) -> bool {
+    use milena_group::Reply::*;
+
+    matches!(
+        reply,
+        JoinGroup(_)
+            | SyncGroup(_)
+            | Heartbeat(_)
+            | ConsumerHeartbeat(_)
+            | StreamsHeartbeat(_)
+            | ShareHeartbeat(_)
+    )
 }
 
 #[cfg(test)]

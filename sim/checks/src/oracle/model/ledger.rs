@@ -47,6 +47,9 @@ pub(crate) const LATEST_BACK: Rule = rule(
 /// A group, a partition by its name, and an offset.
 pub(super) type GroupOffset = (String, String, Offset);
 
+/// A group, the index of a partition, and an offset.
+type Commit = (Str, i32, i64);
+
 pub(super) struct Ledger {
     /// It lacks the partitions that have lost committed records, and those whose records came from
     /// another cluster or from an object store.
@@ -61,8 +64,8 @@ pub(super) struct Ledger {
     others_may_lose: bool,
     /// The committed dead letters with their values.
     pub letters: BTreeMap<GroupOffset, Option<Bytes>>,
-    /// The committed records about offsets: the group, the index of the partition, and the offset.
-    pub commits: BTreeSet<(Str, i32, i64)>,
+    /// The topics for which each commit of an offset has a committed record.
+    pub commits: BTreeMap<Commit, BTreeSet<Str>>,
 }
 
 impl Ledger {
@@ -87,7 +90,7 @@ impl Ledger {
             may_lose,
             others_may_lose: needs_operator || plan.recovers_quorum(),
             letters: BTreeMap::new(),
-            commits: BTreeSet::new(),
+            commits: BTreeMap::new(),
         }
     }
 
@@ -108,6 +111,14 @@ impl Ledger {
 
     pub(super) fn knows(&self, name: &str) -> bool {
         !self.ignores_logs && self.unknown.values().all(|other| other.to_string() != name)
+    }
+
+    pub(super) fn knows_topic(&self, topic: &str) -> bool {
+        !self.ignores_logs
+            && self
+                .unknown
+                .values()
+                .all(|other| other.topic.as_str() != topic)
     }
 
     pub(super) fn knows_all(&self) -> bool {
@@ -232,7 +243,9 @@ impl Ledger {
         own[common..].iter().for_each(|new| partition.commit(new));
         for record in &partition.records[known..] {
             if partition.name.topic.as_str() == GROUPS_TOPIC {
-                self.commits.extend(commit_in(record));
+                if let Some((commit, topic)) = commit_in(record) {
+                    self.commits.entry(commit).or_default().insert(topic);
+                }
             } else if let Some(letter) = letter_in(record) {
                 self.letters.insert(letter, record.value.clone());
             }
@@ -324,9 +337,11 @@ fn check_member(
     Some(())
 }
 
-fn commit_in(record: &Record) -> Option<(Str, i32, i64)> {
+fn commit_in(record: &Record) -> Option<(Commit, Str)> {
     match GroupRecord::decode(record.key.as_ref()?, record.value.as_ref()).ok()? {
-        GroupRecord::OffsetCommit(key, value) => Some((key.group, key.partition, value?.offset)),
+        GroupRecord::OffsetCommit(key, value) => {
+            Some(((key.group, key.partition, value?.offset), key.topic))
+        }
         _ => None,
     }
 }

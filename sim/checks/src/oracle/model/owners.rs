@@ -12,7 +12,7 @@ use crate::oracle::Rule;
 
 pub(crate) const RECONCILIATION: Rule = rule(
     "reconciliation",
-    &["G1", "G2", "G3", "G4", "G5"],
+    &["G1", "G2", "G3", "G5"],
     "In a KIP-848 group a partition has one target and one owner, who keeps it until it has revoked it. \
      Epochs never fall, and late commits are refused",
 );

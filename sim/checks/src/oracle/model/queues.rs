@@ -10,16 +10,18 @@ use milena_broker::{
 use milena_share::partition::SharePartition;
 use milena_share::state::{ShareKey, ShareStates};
 use milena_types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicIdPartition};
+use milena_wire::Str;
 use milena_wire::messages::share_acknowledge_request::ShareAcknowledgeRequest;
 use milena_wire::messages::share_fetch_request::ShareFetchRequest;
+use milena_wire::share_record::ShareRecord;
 
 use super::deliveries::{
-    CAUSE_SHARE, DELIVERY_COUNTS, Deliveries, FINAL_STATES, JOB_CONTENT, Job, State,
+    CAUSE_SHARE, DELIVERY_COUNTS, Deliveries, FINAL_STATES, JOB_CONTENT, Job, ONE_HOLDER, State,
 };
 use super::ledger::{GroupOffset, Ledger};
 use super::partition::Partition;
 use super::{Verdicts, rule};
-use crate::observation::{self, Reply};
+use crate::observation::{self, Call, Reply};
 use crate::oracle::cause::errors_of_queue;
 use crate::oracle::{Audit, Rule};
 
@@ -32,6 +34,9 @@ pub(crate) const DEAD_LETTERS: Rule = rule(
 /// A machine, a share partition, a member and what it has sent.
 type Acknowledgement = (usize, ShareKey, String, Vec<AcknowledgedRange>);
 
+/// A machine, a share partition, a member, an offset and the count of its delivery.
+type Handout = (usize, ShareKey, String, i64, i16);
+
 /// The state epoch and the leader epoch in which a record got a state.
 type Change = (i32, LeaderEpoch, Offset, Job);
 
@@ -39,6 +44,8 @@ type Change = (i32, LeaderEpoch, Offset, Job);
 pub(super) struct Queues {
     /// The model of the newest leader on each machine.
     leaders: BTreeMap<(usize, ShareKey), (LeaderEpoch, Deliveries)>,
+    /// How often leaders have decided each delivery, less how often a member has got it.
+    unsent: BTreeMap<Handout, u32>,
     /// What acknowledgements have changed whose answers have not left yet.
     unanswered: BTreeMap<Acknowledgement, Vec<Change>>,
     /// What members were told to be stored, by the state epoch and the offset.
@@ -46,7 +53,8 @@ pub(super) struct Queues {
     given_up: BTreeSet<GroupOffset>,
     /// How many letters were held against `given_up`.
     checked_letters: usize,
-    has_deleted_state: bool,
+    /// The groups that have lost the state of a partition.
+    deleted: BTreeSet<Str>,
 }
 
 impl Queues {
@@ -56,14 +64,15 @@ impl Queues {
         audit: &Audit,
         verdicts: &mut Verdicts,
     ) -> Option<()> {
-        // A group with the id of a deleted one begins with the same state epochs.
         if let Some((_, (_, CoordinatorStep::Writes(entries)))) =
             audit.of::<ShareStates, (Leadership, CoordinatorStep)>()
-            && entries.iter().any(is_tombstone)
         {
-            self.has_deleted_state = true;
-            self.unanswered.clear();
-            self.confirmed.clear();
+            // A group with the id of a deleted one begins with the same state epochs.
+            for key in entries.iter().filter_map(deleted_in) {
+                self.unanswered.retain(|(_, other, ..), _| *other != key);
+                self.confirmed.retain(|(other, ..), _| *other != key);
+                self.deleted.insert(key.group_id);
+            }
         }
 
         let (core, decision) = audit.of::<SharePartition, ShareDecision>()?;
@@ -78,9 +87,22 @@ impl Queues {
         let leader = (audit.node.index(), key.clone());
         if let ShareStep::Loaded = decision.step {
             let name = log.map_or(key.to_string(), |log| log.name.to_string());
-            let model = Deliveries::load(format!("for group {}, {name}", key.group_id), core);
+            let title = format!("for group {}, {name}", key.group_id);
+            let model = Deliveries::load(title, core, decision.now.monotonic);
             self.leaders.insert(leader.clone(), (leader_epoch, model));
+            self.unanswered
+                .retain(|(machine, other, ..), _| (*machine, other) != (leader.0, key));
         }
+        if let ShareStep::Acquired(member, _, ranges) = &decision.step {
+            for range in ranges {
+                let count = range.delivery_count;
+                for offset in range.first_offset.get()..=range.last_offset.get() {
+                    let handout = (leader.0, key.clone(), member.clone(), offset, count);
+                    *self.unsent.entry(handout).or_default() += 1;
+                }
+            }
+        }
+
         let (newest, model) = self.leaders.get_mut(&leader)?;
         if *newest != leader_epoch {
             return None;
@@ -163,11 +185,14 @@ impl Queues {
     ) -> Option<()> {
         // A share coordinator that was replaced and does not know it lacks the newest state.
         if errors_of_queue(reply).any(|code| code == ErrorCode::UnknownServerError) {
-            let has_cause = self.has_deleted_state || reply.call.has_deposed_leader;
+            let group = group_of(&reply.call);
+            let is_own = |deleted: &Str| group.as_ref().is_none_or(|group| group == deleted);
+            let has_cause = self.deleted.iter().any(is_own) || reply.call.has_deposed_leader;
             verdicts.require(&CAUSE_SHARE, has_cause, || {
-                format!("{reply}, although no state of a share group was deleted")
+                format!("{reply}, although no state of its group was deleted")
             });
         }
+        self.check_handouts(machine, reply, verdicts);
 
         // The messages have the same fields, but no common type.
         macro_rules! confirm {
@@ -207,6 +232,48 @@ impl Queues {
         Some(())
     }
 
+    /// A member gets only the deliveries that a leader has decided, and each of them once.
+    fn check_handouts(
+        &mut self,
+        machine: usize,
+        reply: &Reply,
+        verdicts: &mut Verdicts,
+    ) -> Option<()> {
+        let request = reply.call.request::<ShareFetchRequest>()?;
+        let member = request.member_id.as_ref()?.to_string();
+
+        for topic in &reply.response::<ShareFetchRequest>()?.responses {
+            for data in &topic.partitions {
+                let key = ShareKey {
+                    group_id: request.group_id.clone()?,
+                    topic_id: topic.topic_id,
+                    partition: PartitionIndex(data.partition_index),
+                };
+                for range in &data.acquired_records {
+                    let count = range.delivery_count;
+                    let is_decided = (range.first_offset..=range.last_offset).all(|offset| {
+                        self.send((machine, key.clone(), member.clone(), offset, count))
+                    });
+                    verdicts.require(&ONE_HOLDER, is_decided, || {
+                        format!("member {member} gets {range:?} of {key}, which no leader gave it")
+                    });
+                }
+            }
+        }
+        Some(())
+    }
+
+    /// Whether `handout` was unsent.
+    fn send(&mut self, handout: Handout) -> bool {
+        let Some(count) = self.unsent.remove(&handout) else {
+            return false;
+        };
+        if count > 1 {
+            self.unsent.insert(handout, count - 1);
+        }
+        true
+    }
+
     fn answer(&mut self, sent: Acknowledgement, is_stored: bool) {
         let changes = self.unanswered.remove(&sent).filter(|_| is_stored);
         let (_, key, _, ranges) = sent;
@@ -224,8 +291,27 @@ impl Queues {
     }
 }
 
-fn is_tombstone(entry: &CoordinatorEntry) -> bool {
-    matches!(entry, CoordinatorEntry::Plain(record) if record.value.is_none())
+/// The share partition whose state `entry` deletes.
+fn deleted_in(entry: &CoordinatorEntry) -> Option<ShareKey> {
+    let CoordinatorEntry::Plain(record) = entry else {
+        return None;
+    };
+    match ShareRecord::decode(&record.key, record.value.as_ref()).ok()? {
+        ShareRecord::ShareSnapshot(key, None) => Some(ShareKey {
+            group_id: key.group_id,
+            topic_id: key.topic_id,
+            partition: PartitionIndex(key.partition),
+        }),
+        _ => None,
+    }
+}
+
+/// The group of the member that makes `call`.
+fn group_of(call: &Call) -> Option<Str> {
+    match call.request::<ShareFetchRequest>() {
+        Some(fetch) => fetch.group_id.clone(),
+        None => call.request::<ShareAcknowledgeRequest>()?.group_id.clone(),
+    }
 }
 
 /// Checks a record that was given up, and that its group has passed. Its letter need not have a value.
@@ -259,8 +345,45 @@ pub(super) fn check_job(
 
 #[cfg(test)]
 mod tests {
+    use milena_wire::messages::share_fetch_response::{
+        PartitionData, ShareFetchResponse, ShareFetchableTopicResponse,
+    };
+
     use super::*;
+    use crate::oracle::cause::history::{OK, Wire};
     use crate::oracle::model::story::{Log, broken, plain};
+
+    #[test]
+    fn a_delivery_is_sent_once() {
+        let request = ShareFetchRequest {
+            group_id: Some("g".into()),
+            member_id: Some("m".into()),
+            ..Default::default()
+        };
+        let response = ShareFetchResponse {
+            responses: vec![ShareFetchableTopicResponse {
+                partitions: vec![PartitionData {
+                    acquired_records: vec![Default::default()],
+                    ..Default::default()
+                }],
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        let reply = Wire::default().exchange(1, &request, &response, OK).reply();
+
+        let key = ShareKey {
+            group_id: "g".into(),
+            topic_id: milena_types::TopicId::ZERO,
+            partition: PartitionIndex(0),
+        };
+        let mut queues = Queues::default();
+        queues.unsent.insert((0, key, "m".into(), 0, 0), 1);
+
+        let mut fires = || broken(|verdicts| _ = queues.check_reply(0, &reply, verdicts));
+        assert!(fires().is_empty());
+        assert_eq!(fires(), ["one-holder"]);
+    }
 
     #[test]
     fn a_record_that_was_given_up_has_its_letter() {

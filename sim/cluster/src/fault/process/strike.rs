@@ -83,7 +83,7 @@ words! {
     }
 }
 
-/// One strike follows the other, so that each meets the recovery from the one before.
+/// Strikes come about a session apart, so each meets the one before or the recovery from it.
 fn draw(schedule: &mut FaultSchedule<'_>) {
     let gap_us = schedule.duration_us / (STRIKES + 2);
 

@@ -51,8 +51,8 @@ pub enum ShareStep {
     Left(String),
     /// Its timer has fired.
     Timer,
-    /// Its settings have changed.
-    Configured,
+    /// Its settings or the start of its log have changed, or its dead letters are written.
+    Informed,
 }
 
 impl ShareStep {

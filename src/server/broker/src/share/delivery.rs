@@ -382,6 +382,7 @@ impl Delivery {
             );
             active.is_writing_letters = false;
             active.core.on_event(event, now, actions);
+            self.show(active, now, || ShareStep::Informed);
         });
     }
 }

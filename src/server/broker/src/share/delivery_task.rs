@@ -210,7 +210,7 @@ async fn follow_metadata(delivery: &Arc<Delivery>) -> Result<Weak<Snapshot>, Sha
         if *active.core.settings() != settings {
             let event = Event::SettingsChanged(settings);
             active.core.on_event(event, now, actions);
-            delivery.show(active, now, || ShareStep::Configured);
+            delivery.show(active, now, || ShareStep::Informed);
         }
     })?;
     Ok(Arc::downgrade(snapshot))

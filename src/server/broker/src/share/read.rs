@@ -128,12 +128,13 @@ impl Delivery {
                 return None;
             }
 
-            let core = &mut active.core;
-            if core.fetch_offset()? < log_start {
+            if active.core.fetch_offset()? < log_start {
                 sometimes!("records were deleted before a share group had finished them");
-                core.on_event(Event::LogStartMoved(log_start), now, actions);
+                let event = Event::LogStartMoved(log_start);
+                active.core.on_event(event, now, actions);
+                self.show(active, now, || ShareStep::Informed);
             }
-            core.fetch_offset()
+            active.core.fetch_offset()
         })?;
 
         let readable_offsets = log_start..readable.limit(isolation);

@@ -20,8 +20,8 @@ const SERVER_ASSIGNORS: &[&str] = &["uniform", "range"];
 
 pub(crate) const CLASSIC_MEMBER: Operation = Operation {
     name: act::CLASSIC_MEMBER,
-    what: "is a member of a classic group that stalls before one of its steps, with or without \
-           heartbeats",
+    what: "stalls before one of its steps, with or without heartbeats, in a classic group of such \
+           members; it draws its own topics, instance id and assignor",
     guarantees: &["G12"],
     ..performed_by!(classic_member)
 };
@@ -35,7 +35,7 @@ pub(crate) const HEARTBEATS: Operation = Operation {
     name: act::HEARTBEATS,
     what: "is a member of a KIP-848 group that repeats heartbeats, revokes late and commits with old \
            epochs",
-    guarantees: &["G1", "G2", "G3", "G4", "G5"],
+    guarantees: &["G1", "G2", "G3", "G5"],
     ..performed_by!(heartbeats)
 };
 
