@@ -32,6 +32,7 @@ macro_rules! guarantees {
     (@ runs) => { CheckedBy::Oracles };
     (@ replica) => { CheckedBy::CoreTests("milena-replica") };
     (@ quorum) => { CheckedBy::CoreTests("milena-quorum") };
+    (@ group) => { CheckedBy::CoreTests("milena-group") };
 }
 
 guarantees! {
@@ -81,7 +82,7 @@ guarantees! {
     "G2" runs "The target assignment of a group has each subscribed partition once",
     "G3" runs "The epoch of a member never falls. It is at most the assignment epoch, and that is \
                at most the group epoch",
-    "G4" "milena-group" "In a stable group all members have the group epoch and own their targets. An empty \
+    "G4" group "In a stable group all members have the group epoch and own their targets. An empty \
                group has equal epochs",
     "G5" runs "A commit with an old member epoch is refused for a partition that the member has \
                given up since",

@@ -109,6 +109,16 @@ pub(super) fn may_remove_records(command: &Command, topic: &str) -> bool {
     }
 }
 
+/// The topic that may lose committed records because of `command`.
+pub(super) fn endangered_topic(command: &Command) -> Option<&str> {
+    let is_lossy = match command.verb.as_str() {
+        "create-topic" => sets(command, LOSSY),
+        "elect" => command.get("unclean", String::new()) == "yes",
+        _ => false,
+    };
+    is_lossy.then(|| command_topic(command))
+}
+
 /// The topic in the first word of `command`.
 fn command_topic(command: &Command) -> &str {
     match command.word(0).rsplit_once('-') {

@@ -138,6 +138,11 @@ impl Judge {
         act(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
+    /// Lets `topic` lose committed records, since a script gives up that promise.
+    pub fn allow_loss(&self, topic: &str) {
+        self.with(|state| state.model.allow_loss(topic));
+    }
+
     /// Stops checking `rules`, whose premises a script is about to break.
     ///
     /// # Panics

@@ -60,7 +60,7 @@ pub(super) struct Ledger {
     /// The log with this name that each machine has opened last, and when it replaced another one.
     opened: BTreeMap<(usize, String), (TopicIdPartition, Duration)>,
     /// Whether each topic of the plan, and whether any other one, may lose committed records.
-    may_lose: BTreeMap<String, bool>,
+    pub may_lose: BTreeMap<String, bool>,
     others_may_lose: bool,
     /// The committed dead letters with their values.
     pub letters: BTreeMap<GroupOffset, Option<Bytes>>,

@@ -71,10 +71,15 @@ impl Kafka {
         self.ledger.ignores_logs = true;
     }
 
+    /// From now on `topic` may lose committed records.
+    pub(super) fn allow_loss(&mut self, topic: &str) {
+        self.ledger.may_lose.insert(topic.to_owned(), true);
+    }
+
     /// Takes what a component shows at the virtual `time`.
     pub(super) fn audit(&mut self, audit: &Audit, time: Duration, verdicts: &mut Verdicts) {
         self.ledger.audit(audit, time, verdicts);
-        self.writes.audit(audit, verdicts);
+        self.writes.audit(&self.ledger, audit, verdicts);
         self.cleanings.audit(&mut self.ledger, audit, verdicts);
         self.clocks.audit(&mut self.ledger, audit, verdicts);
         self.queues.audit(&self.ledger, audit, verdicts);

@@ -61,7 +61,12 @@ impl Writes {
         Some(())
     }
 
-    pub(super) fn audit(&mut self, audit: &Audit, verdicts: &mut Verdicts) -> Option<()> {
+    pub(super) fn audit(
+        &mut self,
+        ledger: &Ledger,
+        audit: &Audit,
+        verdicts: &mut Verdicts,
+    ) -> Option<()> {
         let (id, step) = audit.of::<TopicIdPartition, PartitionStep>()?;
         let replica = (audit.node.index(), *id);
 
@@ -84,7 +89,12 @@ impl Writes {
             PartitionStep::Opens(..) => _ = self.open.remove(&replica),
             PartitionStep::Answers(answer) => {
                 let (header, due) = self.open.remove(&replica)?;
-                check_answer(&header, due, *answer, verdicts);
+
+                // A copy of a log may have other records from another cluster's producer with this id.
+                let may_differ = ledger.ignores_logs && matches!(due, Due::Retry(_));
+                if !(may_differ && *answer == Err(ErrorCode::OutOfOrderSequenceNumber)) {
+                    check_answer(&header, due, *answer, verdicts);
+                }
             }
             _ => {}
         }
