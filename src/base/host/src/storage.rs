@@ -22,7 +22,8 @@ impl Storage for FileStorage {
     fn mount<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<Arc<dyn Disk>>> {
         Box::pin(async move {
             let path = path.to_owned();
-            let job = spawn_blocking(move || Ok(HostDisk::new(&path, Some(mount(&path)?))));
+            let job =
+                spawn_blocking(move || io::Result::Ok(HostDisk::new(&path, Some(mount(&path)?))));
             Ok(Arc::new(jobs::ended(job).await?) as Arc<dyn Disk>)
         })
     }
@@ -44,8 +45,8 @@ impl Storage for FileStorage {
 
             // A new disk asks its file system about itself, and that can hang.
             let path = path.to_owned();
-            let job = spawn_blocking(move || Ok(HostDisk::new(&path, None)));
-            Ok(Arc::new(jobs::ended(job).await?) as Arc<dyn Disk>)
+            let job = spawn_blocking(move || HostDisk::new(&path, None));
+            Ok(Arc::new(jobs::ended(job).await) as Arc<dyn Disk>)
         })
     }
 
