@@ -111,21 +111,29 @@ impl Coordinators {
 
         let request = reply.call.request::<OffsetCommitRequest>()?;
         let response = reply.response::<OffsetCommitRequest>()?;
-        for (sent, answers) in request.topics.iter().zip(&response.topics) {
-            for answer in answers.partitions.iter().filter(|one| one.error_code == 0) {
-                let index = answer.partition_index;
-                let mut entries = sent.partitions.iter();
-                let asked = entries.rfind(|one| one.partition_index == index)?;
-                let commit = (request.group_id.clone(), index, asked.committed_offset);
+        let group = &request.group_id;
+        for topic in &response.topics {
+            // The newest versions have the id of a topic instead of its name.
+            let has_topic =
+                |all: &BTreeSet<Str>| topic.name.is_empty() || all.contains(&topic.name);
+            let same = request.topics.iter();
+            let same = same.filter(|one| one.name == topic.name && one.topic_id == topic.topic_id);
+            let entries = Vec::from_iter(same.flat_map(|one| &one.partitions));
 
-                // The newest requests have the id of a topic instead of its name.
-                let topics = ledger.commits.get(&commit);
-                let is_committed =
-                    topics.is_some_and(|all| sent.name.is_empty() || all.contains(&sent.name));
+            for answer in topic.partitions.iter().filter(|one| one.error_code == 0) {
+                // A request may name a partition twice, and only one of the entries may be valid.
+                let index = answer.partition_index;
+                let mut asked = entries.iter().filter(|one| one.partition_index == index);
+                let is_committed = asked.any(|one| {
+                    let commit = (group.clone(), index, one.committed_offset);
+                    ledger.commits.get(&commit).is_some_and(has_topic)
+                });
+
                 let holds = is_committed || !ledger.knows_topic(GROUPS_TOPIC);
                 verdicts.require(&COMMITTED_OFFSET, holds, || {
+                    let name = &topic.name;
                     format!(
-                        "the commit {commit:?} is acknowledged, and its record is not committed"
+                        "{group} is told that {name}-{index} is committed, and no record says so"
                     )
                 });
             }
