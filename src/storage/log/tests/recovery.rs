@@ -4,7 +4,7 @@
 use crate::support::{DIR, SMALL, batch};
 use milena_log::names::join;
 use milena_log::txn_index::AbortedTxn;
-use milena_log::{Log, LogError, ReadError, RecoveryReport};
+use milena_log::{Log, LogConfig, LogError, ReadError, RecoveryReport};
 use milena_types::{LeaderEpoch, LogEndOffset, Offset, ProducerId, Timestamp, Uuid};
 use milena_world::{CrashDisk, block_on};
 
@@ -643,4 +643,37 @@ fn cached_data_of_a_failed_sync_may_disappear_during_recovery_without_a_gap() {
     }
 
     assert!(was_kept > 3 && was_lost > 3, "{was_kept} {was_lost}");
+}
+
+#[test]
+fn the_trim_of_a_full_segment_is_repeated_after_its_sync_has_failed() {
+    let config = LogConfig {
+        preallocate: true,
+        ..SMALL
+    };
+    let disk = CrashDisk::new(1);
+    let mounted = disk.mount();
+    let points = crate::support::points(&mounted).unwrap();
+    let mut log = block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, config)).unwrap();
+    let append = |log: &mut Log, n| {
+        block_on(log.append(vec![batch(n, 4, 114, 1000)], LeaderEpoch(3), Timestamp(0))).unwrap();
+    };
+    (0..3).for_each(|n| append(&mut log, n));
+    assert!(sync(&disk, &mut log));
+
+    append(&mut log, 3);
+    disk.fail_in(0);
+    assert!(!sync(&disk, &mut log), "the trim is only in the cache");
+    disk.heal();
+    drop(log);
+    disk.kill();
+
+    let (mut log, _) = open(&disk).unwrap();
+    append(&mut log, 4);
+    assert!(sync(&disk, &mut log));
+    drop(log);
+    disk.power_loss_losing_all();
+
+    let (log, report) = open(&disk).unwrap();
+    assert_eq!(log.log_end_offset().offset(), Offset(20), "{report:?}");
 }

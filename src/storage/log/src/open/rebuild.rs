@@ -744,14 +744,13 @@ impl Opener<'_> {
                 }
             }
 
+            // A truncation whose sync failed would be undone by the next power loss. In a full
+            // segment, recovery would then take the padding for the end of the log.
+            segment.file.set_len(u64::from(segment.size)).await?;
+            segment.save_age().await;
             files.push(segment.file.clone());
         }
 
-        // also set the length, because a truncation whose sync failed would be undone by the next
-        // power loss
-        let last = found.segments.last().expect("at least one segment");
-        last.file.set_len(u64::from(last.size)).await?;
-        last.save_age().await;
         for result in self.disk.sync_many(&files).await {
             result?;
         }
