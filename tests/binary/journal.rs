@@ -4,7 +4,7 @@
 use std::fs;
 
 use milena_log::journal::format::{Entry, FIRST_GROUP};
-use milena_log::journal::{JOURNAL, is_marker};
+use milena_log::journal::{GUARD, JOURNAL, is_marker};
 
 use crate::support::journal::{freeze_with_entry, has_marker, oldest_entry, segment_of, thaw};
 use crate::support::session::Session;
@@ -90,7 +90,7 @@ fn records_that_cannot_be_replayed_are_reported_with_their_offsets() {
         .unwrap();
     for file in fs::read_dir(data.join(&entry.dir)).unwrap() {
         let path = file.unwrap().path();
-        if is_marker(&path.to_string_lossy()) {
+        if is_marker(&path.to_string_lossy()) || path.ends_with(GUARD) {
             fs::remove_file(path).unwrap();
         }
     }

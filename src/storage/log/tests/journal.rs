@@ -278,30 +278,49 @@ fn a_replay_leaves_a_log_alone_that_another_program_has_loaded() {
     assert_eq!(story.disk.contents(SEGMENT).unwrap(), b"theirs");
 }
 
-#[test]
-fn records_that_a_log_without_its_marker_lacks_are_kept() {
-    for has_kafka_run in [false, true] {
-        let story = Story::new(ROOMY);
-        let mut log = story.busy_log(DIR);
-        story.commit(&mut log, "apple");
-        let survived = story.disk.contents(SEGMENT).unwrap();
-        story.commit(&mut log, "pear");
-        story.commit(&mut log, "plum");
-        let written = story.disk.contents(SEGMENT).unwrap();
+/// A log that has lost its marker, and its last two records. Returns the bytes of these too.
+fn without_marker() -> (Story, Vec<u8>) {
+    let story = Story::new(ROOMY);
+    let mut log = story.busy_log(DIR);
+    story.commit(&mut log, "apple");
+    let survived = story.disk.contents(SEGMENT).unwrap();
+    story.commit(&mut log, "pear");
+    story.commit(&mut log, "plum");
+    let written = story.disk.contents(SEGMENT).unwrap();
 
-        story.disk.power_loss_losing_all();
-        story.disk.plant(SEGMENT, &survived);
-        story.disk.vanish(&story.marker(DIR).unwrap());
+    story.disk.power_loss_losing_all();
+    story.disk.plant(SEGMENT, &survived);
+    story.disk.vanish(&story.marker(DIR).unwrap());
+    (story, written[survived.len()..].to_vec())
+}
+
+#[test]
+fn removing_all_deleted_files_after_a_crash_costs_no_record() {
+    let (story, _) = without_marker();
+
+    let story = story.after_power_loss().after_power_loss();
+    assert_eq!(story.values(DIR), ["apple", "pear", "plum"]);
+    assert!(story.kept().is_empty() && !story.has_lost(DIR));
+}
+
+#[test]
+fn records_that_a_changed_log_lacks_are_kept() {
+    for has_kafka_run in [false, true] {
+        let (story, missing) = without_marker();
         if has_kafka_run {
             story.disk.vanish(&format!("{DIR}/{GUARD}"));
             story
                 .disk
                 .plant("recovery-point-offset-checkpoint", b"0\n1\norders 0 100\n");
+        } else {
+            // A release without a journal ignores the guard.
+            story.disk.tamper(SEGMENT, |bytes| bytes.extend(b"theirs"));
         }
+        let changed = story.disk.contents(SEGMENT).unwrap();
 
         let story = story.after_power_loss().after_power_loss();
-        assert_eq!(story.kept(), [&written[survived.len()..]]);
-        assert_eq!(story.disk.contents(SEGMENT).unwrap(), survived);
+        assert_eq!(story.kept(), [missing]);
+        assert_eq!(story.disk.contents(SEGMENT).unwrap(), changed);
         assert_eq!(story.has_lost(DIR), !has_kafka_run);
     }
 }

@@ -1,5 +1,5 @@
 //! The entries of a log whose marker someone else has removed, usually Apache Kafka. Other records
-//! may have their offsets by now, so they cannot be replayed. The batches that the log lacks are
+//! may have their offsets by now, and then they cannot be replayed. The batches that the log lacks are
 //! reported, and kept in a file beside the segments.
 
 use std::ops::Range;
@@ -51,6 +51,10 @@ impl MissingBatches {
             from = to;
         }
         Ok(())
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.offsets.is_empty()
     }
 
     fn add(&mut self, offsets: Range<Offset>, batch: &[u8]) {

@@ -139,7 +139,7 @@ pub(super) async fn replay(
         segments.extend(log.segments.into_values());
 
         // Without the guard, Kafka has run on this log, and the replicas have agreed on their records
-        // since. With the guard, only the marker is gone, and this replica must not lead the others.
+        // since. With the guard, this replica must not lead the others.
         let lacks_records = log.missing.keep(disk, &dir, groups.run).await?;
         if lacks_records && log.files.contains(marker::GUARD) {
             cut_short.push(dir);
@@ -195,7 +195,8 @@ impl NamedLog {
             && self.files.contains(&marker::witness_name(number))
     }
 
-    /// Notes the batches of `entry` that the log lacks, unless retention has deleted their segment.
+    /// Notes the batches of `entry` that the log lacks and cannot get back, unless retention has
+    /// deleted their segment.
     async fn look_for(&mut self, disk: &Arc<dyn Disk>, entry: &Entry) -> io::Result<()> {
         let first_segment = self
             .files
@@ -212,7 +213,28 @@ impl NamedLog {
             let file = disk.open(&join(&entry.dir, &name), Open::Write).await?;
             self.segments.insert(base, file);
         }
-        self.missing.compare(entry, self.segments.get(&base)).await
+
+        let segment = self.segments.get(&base);
+        if let Some(segment) = segment.filter(|_| self.may_be_untouched(base))
+            && awaits(segment, entry).await?
+        {
+            reachable!("journal: it completed a log that had only lost its marker");
+            let position = u64::from(entry.place.position);
+            return segment
+                .write_at(position, std::slice::from_ref(&entry.bytes))
+                .await;
+        }
+        self.missing.compare(entry, segment).await
+    }
+
+    /// Whether someone may only have removed the marker, as operators remove `*.deleted` from full
+    /// disks. Kafka cannot pass the guard, and no cleaner changes the last segment, at `base`.
+    fn may_be_untouched(&self, base: Offset) -> bool {
+        let names = self.files.iter();
+        let last = names
+            .filter_map(|name| base_of(name, SegmentFile::Log))
+            .max();
+        self.files.contains(marker::GUARD) && last == Some(base) && self.missing.is_empty()
     }
 
     /// Writes the bytes of `entry` to their place, if they still belong there. Returns how many.
@@ -255,4 +277,16 @@ impl NamedLog {
         segment.write_at(position, &[bytes]).await?;
         Ok(len)
     }
+}
+
+/// Whether `segment` lacks `entry`, and can take it without a gap, over zeroes and its own bytes. A
+/// release without a journal ignores the guard, and may have written other records there.
+async fn awaits(segment: &Arc<dyn File>, entry: &Entry) -> io::Result<bool> {
+    let position = u64::from(entry.place.position);
+    let mut stored = vec![0; entry.bytes.len()];
+    segment.read_up_to_at(position, &mut stored).await?;
+
+    let mut pairs = stored.iter().zip(&entry.bytes);
+    let is_free = pairs.all(|(stored, own)| *stored == 0 || stored == own);
+    Ok(is_free && stored != entry.bytes && position <= segment.len().await?)
 }
