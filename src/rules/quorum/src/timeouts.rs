@@ -7,6 +7,9 @@ use milena_machine::exponential_backoff;
 /// How long an observer's progress is kept after its last fetch.
 pub(crate) const OBSERVER_SESSION: Duration = Duration::from_secs(300);
 
+/// A shorter wait would keep idle followers busy.
+const FETCH_WAIT_MIN: Duration = Duration::from_millis(20);
+
 /// The timeouts of a replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Timeouts {
@@ -44,6 +47,16 @@ impl Default for Timeouts {
 }
 
 impl Timeouts {
+    /// These timeouts with a wait that leaves room for several fetches. With Kafka's fixed wait and
+    /// short timeouts, the followers of an idle leader would keep deposing it.
+    pub fn with_fitting_wait(self) -> Timeouts {
+        let longest = self.fetch.min(self.request * 2) / 4;
+        Timeouts {
+            fetch_wait: self.fetch_wait.min(longest.max(FETCH_WAIT_MIN)),
+            ..self
+        }
+    }
+
     /// A leader resigns when no majority has fetched from it for this long (KAFKA-15489). This is
     /// 1.5 times the fetch timeout, to allow for network delays.
     pub(crate) fn check_quorum(&self) -> Duration {
@@ -85,6 +98,23 @@ impl Timeouts {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_idle_fetch_is_answered_before_any_timeout() {
+        let wait = |fetch, request| {
+            let timeouts = Timeouts {
+                fetch: Duration::from_millis(fetch),
+                request: Duration::from_millis(request),
+                ..Timeouts::default()
+            };
+            timeouts.with_fitting_wait().fetch_wait.as_millis()
+        };
+        assert_eq!([wait(2000, 2000), wait(9000, 9000)], [500, 500]);
+        assert_eq!(
+            [wait(400, 2000), wait(2000, 300), wait(0, 0)],
+            [100, 150, 20]
+        );
+    }
 
     #[test]
     fn successors_wait_twice_as_long_one_after_another() {

@@ -186,7 +186,8 @@ fn peers(config: &ServerConfig, port: RpcPort, own: Vec<Endpoint>) -> Peers {
             request: quorum.request_timeout,
             retry_backoff: quorum.retry_backoff,
             ..Timeouts::default()
-        },
+        }
+        .with_fitting_wait(),
         auto_join: config.roles.controller && quorum.auto_join,
     }
 }
