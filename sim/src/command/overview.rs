@@ -54,7 +54,7 @@ pub(super) fn print(tally: &Tally) {
     );
     let checks: u64 = rules.iter().map(|(_, sum, _)| sum).sum();
     say!(
-        "checks:       {checks} of {} rules, which `{} oracles` lists",
+        "checks:       {checks} by {} rules, which `{} oracles` lists",
         rules.len(),
         super::program()
     );

@@ -23,7 +23,7 @@ beside it
   cargo sim shrink x.plan --to scenarios/found/what-it-was.plan --runs 500
   cargo sim shrink --seed 42 --focus groups                     writes seed-42.shrunk.plan")]
 pub(super) struct Shrink {
-    /// A plan that fails.
+    /// A plan that fails, or the number of a seed.
     #[arg(required_unless_present = "seed", conflicts_with_all = ["seed", "nodes", "focus"])]
     file: Option<PathBuf>,
     /// Draw the plan of this seed instead.
@@ -50,10 +50,12 @@ pub(super) struct Shrink {
 
 pub(super) fn shrink(shrink: &Shrink) -> Result<bool, Problem> {
     super::run::check_rule(shrink.only.as_deref())?;
-    let (kept, path) = match &shrink.file {
-        Some(file) => (read_kept(file)?, file.clone()),
-        None => {
-            let seed = shrink.seed.unwrap_or_default();
+    let missing = shrink.file.as_ref().filter(|file| !file.is_file());
+    let number = missing.and_then(|file| file.to_str()?.parse().ok());
+    let (kept, path) = match (&shrink.file, number) {
+        (Some(file), None) => (read_kept(file)?, file.clone()),
+        _ => {
+            let seed = number.or(shrink.seed).unwrap_or_default();
             let plan = shrink.drawing.request(seed).to_plan()?;
             (
                 SavedPlan { plan, broke: None },

@@ -163,6 +163,12 @@ fn write_faults(page: &mut String) {
             let _ = writeln!(page, "| {what} | `{}` | {arguments} |", kind.name);
         }
     }
+
+    page.push_str(
+        "\nWith `client=-1`, a fault of clocks strikes a node. The checks expect clocks to stay \
+         within an hour of\neach other: beyond that, brokers rightly refuse or delete records, \
+         and the run fails.\n[Small runs](checks.md#small-runs) explains `strike`.\n",
+    );
 }
 
 /// The arguments that a line of this kind has beside those of every such line.

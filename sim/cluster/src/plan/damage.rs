@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use super::{DataLoss, Last, Plan};
+use super::{Args, DataLoss, Last, Plan};
 
 /// The damage of a run, or of one topic of it, from least to most.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -203,9 +203,10 @@ impl Plan {
     /// unclean election.
     pub fn may_lose_records(&self, index: u16) -> bool {
         let topic = self.topics.get(usize::from(index));
+        let allows = |knobs: &Args| knobs.get("unclean.leader.election.enable").unwrap_or(false);
         let elects_uncleanly =
-            self.nodes > 1 && topic.is_some_and(|topic| topic.elects_uncleanly());
-        elects_uncleanly || self.may_lose_unsynced(index)
+            topic.is_some_and(|topic| topic.elects_uncleanly()) || self.knobs.iter().any(allows);
+        (self.nodes > 1 && elects_uncleanly) || self.may_lose_unsynced(index)
     }
 
     /// Whether a file of one of several nodes is corrupted, which the others repair.

@@ -102,7 +102,7 @@ pub struct Plan {
     pub services: Vec<Service>,
     /// The topics, `t0`, `t1` and so on.
     pub topics: Vec<Topic>,
-    /// The producers.
+    /// The producers. Their records have no keys; the act `compact` writes to a compacted topic.
     pub producers: Vec<Producer>,
     /// The consumers.
     pub readers: Vec<Reader>,

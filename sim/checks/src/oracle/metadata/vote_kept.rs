@@ -8,7 +8,7 @@ use milena_types::{LeaderEpoch, NodeId};
 
 use crate::observation::{Ballot, Observation, OfVoter};
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
-use crate::plan::Plan;
+use crate::plan::{DataLoss, Plan};
 
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
@@ -21,12 +21,21 @@ pub(crate) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
-    Box::new(VoteKept::default())
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+    let faults = plan.faults_of_nodes();
+    let losses = faults.filter(|fault| fault.data_loss() == DataLoss::Disk && fault.disk() == 0);
+    Box::new(VoteKept {
+        forgetful: losses
+            .map(|fault| NodeId(i32::from(fault.node()) + 1))
+            .collect(),
+        ..VoteKept::default()
+    })
 }
 
 #[derive(Default)]
 struct VoteKept {
+    /// The nodes that lose the disk with their votes.
+    forgetful: Vec<NodeId>,
     /// The highest epoch that each process of each node has named.
     epochs: BTreeMap<(NodeId, u64), LeaderEpoch>,
     votes: BTreeMap<(NodeId, LeaderEpoch), NodeId>,
@@ -54,6 +63,10 @@ impl Oracle for VoteKept {
             return Err(format!(
                 "node {node} says {ballot:?}, and its disk has {saved:?}"
             ));
+        }
+
+        if self.forgetful.contains(node) {
+            return Ok(());
         }
 
         let highest = self.epochs.entry((*node, *start)).or_insert(epoch);

@@ -83,7 +83,7 @@ async fn drop_remote_part(metadata: &MetadataView, partition: &Partition) {
     if is_off && let Some(registered) = snapshot.image.partition(id.topic_id, id.partition) {
         // This fails on followers, which learn the new start from their leader.
         let _ = partition
-            .raise_start_in_epoch(registered.leader_epoch, view.local_start())
+            .give_up_remote_part(registered.leader_epoch, view.local_start())
             .await;
     }
 }

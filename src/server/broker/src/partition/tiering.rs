@@ -9,13 +9,14 @@ use milena_batch::EndMarker;
 use milena_log::epochs::LeaderEpochs;
 use milena_log::producers::NewMarker;
 use milena_log::{LocalRetention, Log, LogError, LogView, OFFSET_MAX};
-use milena_probe::sometimes;
+use milena_probe::{audit, sometimes};
 use milena_replica::{Acks, Event};
 use milena_tiering::{Catalogue, History};
 use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, Offset};
 
 use crate::partition::Partition;
 use crate::partition::append::Origin;
+use crate::partition::audit::PartitionStep;
 use crate::partition::transactions::marker_batch;
 
 const CLOSED: &str = "its log is closed";
@@ -100,6 +101,16 @@ impl Partition {
             self.show(log).await;
         }
         Ok(!was_wrong)
+    }
+
+    /// Lets the log start at `local_start`, because its topic has switched tiering off.
+    pub(crate) async fn give_up_remote_part(
+        &self,
+        epoch: LeaderEpoch,
+        local_start: Offset,
+    ) -> Result<(), String> {
+        audit!(&self.id, PartitionStep::Deletes(local_start));
+        self.raise_start_in_epoch(epoch, local_start).await
     }
 
     /// Raises the log start offset to `to`, if this broker still leads in `epoch`.

@@ -412,7 +412,7 @@ impl Round<'_> {
 
         let local_start = self.readable(epoch).await?.view.local_start();
         self.partition
-            .raise_start_in_epoch(epoch, local_start)
+            .give_up_remote_part(epoch, local_start)
             .await?;
 
         let removals = catalogue.drop_all(self.metadata_offset());
