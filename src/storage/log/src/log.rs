@@ -46,6 +46,9 @@ pub struct Log {
     pub(crate) rolled: Rolled,
     pub(crate) active: Segment,
     pub(crate) active_created: Timestamp,
+    /// Whether `preallocate` was ever set since the log was opened. The active segment may then end
+    /// with zeroes, whatever the setting is now.
+    pub(crate) has_preallocated: bool,
     /// When the log was opened, or last got batches from a leader.
     pub(crate) loaded_at: Timestamp,
     pub(crate) epochs: Arc<LeaderEpochs>,
@@ -181,6 +184,7 @@ impl Log {
     /// Changes the settings for later appends. A log that was compacted once may always have
     /// missing offsets.
     pub fn set_config(&mut self, config: LogConfig) {
+        self.has_preallocated |= config.preallocate;
         self.config = LogConfig {
             compacted: config.compacted || self.config.compacted,
             ..config

@@ -425,6 +425,45 @@ fn a_preallocated_segment_is_trimmed_when_rolled_closed_or_recovered() {
 }
 
 #[test]
+fn a_preallocated_segment_is_trimmed_however_it_ends() {
+    let config = LogConfig {
+        preallocate: true,
+        compacted: true,
+        ..SMALL
+    };
+    let append = |log: &mut Log, n| {
+        block_on(log.append(vec![batch(n, 4, 114, 1000)], LeaderEpoch(3), Timestamp(0))).unwrap();
+    };
+
+    for end in ["roll", "close", "jump"] {
+        let disk = CrashDisk::new(1);
+        let mounted = disk.mount();
+        let points = crate::support::points(&mounted).unwrap();
+        let mut log =
+            block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, config)).unwrap();
+        (0..3).for_each(|n| append(&mut log, n));
+
+        match end {
+            "roll" => {
+                log.set_config(SMALL);
+                append(&mut log, 3);
+            }
+            "close" => {
+                log.set_config(SMALL);
+                block_on(log.close()).unwrap();
+            }
+            _ => {
+                let mut far = BatchBuilder::new(Compression::None).leader_epoch(LeaderEpoch(3));
+                far.append(Timestamp(0), Some(b"key"), None, &[]);
+                block_on(log.append_as_follower(far.build(Offset(1 << 32)), Timestamp(0))).unwrap();
+            }
+        }
+        let first = disk.contents(&format!("{DIR}/{:020}.log", 0)).unwrap();
+        assert_eq!(first.len(), 3 * 553, "{end}");
+    }
+}
+
+#[test]
 fn a_new_log_with_an_old_name_starts_at_zero() {
     let mut shop = shop(1, 7, SMALL);
     block_on(shop.log.raise_start(Offset(14), Offset(28))).unwrap();

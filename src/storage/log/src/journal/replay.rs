@@ -125,9 +125,10 @@ pub(super) async fn replay(
             let log = logs.get_mut(&entry.dir).expect("it was just inserted");
 
             // The recovery point of a bypassed log may cover other records with the same offsets.
+            let is_unsynced = entry.place.end > points.get(&entry.dir);
             if log.was_bypassed(&entry) {
-                log.look_for(disk, &entry).await?;
-            } else if entry.place.end > points.get(&entry.dir) {
+                log.look_for(disk, &entry, is_unsynced).await?;
+            } else if is_unsynced {
                 bytes += log.apply(disk, entry).await?;
             }
         }
@@ -197,7 +198,12 @@ impl NamedLog {
 
     /// Notes the batches of `entry` that the log lacks and cannot get back, unless retention has
     /// deleted their segment.
-    async fn look_for(&mut self, disk: &Arc<dyn Disk>, entry: &Entry) -> io::Result<()> {
+    async fn look_for(
+        &mut self,
+        disk: &Arc<dyn Disk>,
+        entry: &Entry,
+        is_unsynced: bool,
+    ) -> io::Result<()> {
         let first_segment = self
             .files
             .iter()
@@ -215,8 +221,8 @@ impl NamedLog {
         }
 
         let segment = self.segments.get(&base);
-        if let Some(segment) = segment.filter(|_| self.may_be_untouched(base))
-            && awaits(segment, entry).await?
+        if let Some(segment) = segment.filter(|_| is_unsynced && self.may_be_untouched(base))
+            && has_room_for(segment, entry).await?
         {
             reachable!("journal: it completed a log that had only lost its marker");
             let position = u64::from(entry.place.position);
@@ -279,14 +285,14 @@ impl NamedLog {
     }
 }
 
-/// Whether `segment` lacks `entry`, and can take it without a gap, over zeroes and its own bytes. A
+/// Whether `segment` can take `entry` without a gap, over zeroes and the entry's own bytes. A
 /// release without a journal ignores the guard, and may have written other records there.
-async fn awaits(segment: &Arc<dyn File>, entry: &Entry) -> io::Result<bool> {
+async fn has_room_for(segment: &Arc<dyn File>, entry: &Entry) -> io::Result<bool> {
     let position = u64::from(entry.place.position);
     let mut stored = vec![0; entry.bytes.len()];
     segment.read_up_to_at(position, &mut stored).await?;
 
     let mut pairs = stored.iter().zip(&entry.bytes);
     let is_free = pairs.all(|(stored, own)| *stored == 0 || stored == own);
-    Ok(is_free && stored != entry.bytes && position <= segment.len().await?)
+    Ok(is_free && position <= segment.len().await?)
 }

@@ -40,7 +40,7 @@ impl Log {
 
         let mut files: Vec<Arc<dyn File>> =
             std::mem::take(&mut self.unsynced).into_values().collect();
-        if self.config.preallocate || is_unconfirmed {
+        if self.has_preallocated || is_unconfirmed {
             self.active
                 .file
                 .set_len(u64::from(self.active.size))

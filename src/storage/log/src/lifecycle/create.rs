@@ -83,6 +83,7 @@ impl Log {
             // there is no clock here; without timestamps, only the size limit rolls the first
             // segment
             active_created: Timestamp(i64::MAX),
+            has_preallocated: config.preallocate,
             loaded_at: Timestamp::NONE,
             epochs: Arc::default(),
             producers: Default::default(),

@@ -646,6 +646,7 @@ impl Opener<'_> {
             rolled: rolled.into_iter().collect(),
             active,
             active_created: self.now,
+            has_preallocated: self.config.preallocate,
             loaded_at: self.now,
             epochs: Arc::new(std::mem::take(&mut found.epochs)),
             producers: std::mem::take(&mut found.producers),

@@ -511,10 +511,12 @@ impl Log {
             self.unsynced.insert(full.base, full.file.clone());
         }
 
-        if self.config.preallocate {
+        if self.has_preallocated {
             // the unused part of the preallocated file is released with the next sync
             full.file.set_len(u64::from(full.size)).await?;
             self.unsynced.insert(full.base, full.file.clone());
+        }
+        if self.config.preallocate {
             preallocate(&file, self.config.segment_bytes).await?;
         }
 

@@ -253,6 +253,9 @@ impl Log {
         to: Offset,
     ) -> io::Result<(Segment, Vec<Arc<dyn File>>)> {
         let mut files = vec![full.file.clone()];
+        if self.has_preallocated {
+            full.file.set_len(u64::from(full.size)).await?;
+        }
         if full.size > 0 {
             files.append(&mut self.finish(full).await?);
         }

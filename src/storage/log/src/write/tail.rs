@@ -94,7 +94,7 @@ impl Log {
         let Some(journaling) = &mut self.journaling else {
             return false;
         };
-        if !journaling.allows_tail || now < journaling.no_tail_until || self.config.preallocate {
+        if !journaling.allows_tail || now < journaling.no_tail_until || self.has_preallocated {
             return false;
         }
         if has_tail {
