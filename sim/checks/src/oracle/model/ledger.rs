@@ -174,6 +174,12 @@ impl Ledger {
                 let own =
                     history.and_then(|(all, epoch)| all.up_to(Some(epoch), view.high_watermark));
                 self.follow_commits(*id, view, own, verdicts);
+
+                let history = audit.written.get(*id);
+                let whole = history.and_then(|all| all.up_to(view.last_epoch, view.log_end));
+                if let Some(partition) = self.get_mut(*id) {
+                    partition.follow_load(machine, view, whole.unwrap_or_default());
+                }
                 self.follow_view(machine, *id, (time, *view), verdicts);
             }
             PartitionStep::Deletes(to) => {
@@ -200,7 +206,8 @@ impl Ledger {
 
         if !self.ignores_logs && !self.unknown.contains_key(&id) {
             let partition = self.partitions.entry(id);
-            partition.or_insert_with(|| Partition::new(name.clone()));
+            let partition = partition.or_insert_with(|| Partition::new(name.clone()));
+            partition.opening.insert(machine);
         }
     }
 

@@ -11,7 +11,7 @@ use milena_broker::ReplicaView;
 use milena_types::{LeaderEpoch, Offset, ProducerId, TopicPartition};
 
 use crate::oracle::state::replay::records_in;
-use crate::oracle::state::written::marker_in;
+use crate::oracle::state::written::{Batches, marker_in};
 
 pub(super) struct Partition {
     pub name: TopicPartition,
@@ -25,6 +25,10 @@ pub(super) struct Partition {
     pub deleted_below: Offset,
     /// The highest high watermark of the leader of each epoch.
     pub committed_in: BTreeMap<LeaderEpoch, Offset>,
+    /// The markers that a replica had when it loaded its producers, and that were not committed yet.
+    pub loaded_markers: BTreeSet<(ProducerId, Offset)>,
+    /// The machines whose replica has been opened, and has not shown its state since.
+    pub opening: BTreeSet<usize>,
     /// The states of the replica on each machine, each with the virtual time from which it held.
     pub views: BTreeMap<usize, Vec<(Duration, ReplicaView)>>,
 }
@@ -57,6 +61,8 @@ impl Partition {
             compacted: BTreeSet::new(),
             deleted_below: Offset::ZERO,
             committed_in: BTreeMap::new(),
+            loaded_markers: BTreeSet::new(),
+            opening: BTreeSet::new(),
             views: BTreeMap::new(),
         }
     }
@@ -141,7 +147,7 @@ impl Partition {
 
     /// The lowest and the highest last stable offset that a replica may have at `high_watermark`. It
     /// need not know of a transaction whose first record is gone. As in Kafka, a start from a snapshot
-    /// forgets those that have ended, which harms nobody once their markers are committed.
+    /// forgets those that have ended. That harms nobody, since their coordinators have decided.
     pub(super) fn stable_offsets(&self, high_watermark: Offset) -> (Offset, Offset) {
         let mut lowest = high_watermark;
         let mut highest = high_watermark;
@@ -149,12 +155,33 @@ impl Partition {
             let marker = transaction.marker;
             if marker.is_none_or(|(offset, _)| offset >= high_watermark) {
                 lowest = lowest.min(transaction.first());
-                if marker.is_none() && !self.may_be_gone(transaction.first()) {
+                if marker.is_none() && !self.may_be_forgotten(transaction) {
                     highest = highest.min(transaction.first());
                 }
             }
         }
         (lowest, highest)
+    }
+
+    fn may_be_forgotten(&self, transaction: &Transaction) -> bool {
+        let first = transaction.first();
+        let later = (transaction.producer, first)..(transaction.producer, Offset(i64::MAX));
+        self.may_be_gone(first) || self.loaded_markers.range(later).next().is_some()
+    }
+
+    /// Takes the `own` log of the replica on `machine`, which loads its producers at a start and after
+    /// a truncation.
+    pub(super) fn follow_load(&mut self, machine: usize, view: &ReplicaView, own: &Batches) {
+        let before = self.views.get(&machine).and_then(|all| all.last());
+        let is_cut = before.is_some_and(|(_, before)| view.log_end < before.log_end);
+        if self.opening.remove(&machine) || is_cut {
+            let uncommitted = own.iter().skip(self.batches.len());
+            for batch in uncommitted.filter(|batch| marker_in(batch).is_some()) {
+                let header = &batch.header;
+                self.loaded_markers
+                    .insert((header.producer_id, header.base_offset));
+            }
+        }
     }
 
     /// The states that the replica on `machine` has had from the virtual `time` on.
