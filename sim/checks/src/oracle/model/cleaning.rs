@@ -110,6 +110,7 @@ impl Cleanings {
                 let horizons = self.horizons.entry(id).or_default();
                 cleaning.check_swap(partition, horizons, &segment, verdicts);
                 cleaning.check_batches(partition, log, &segment, verdicts);
+                segment.note_dropped(partition);
             }
             LogStep::Cleaned(end) => cleaning.check_end(partition, *end, verdicts),
             _ => {}
@@ -182,6 +183,8 @@ impl Cleaning {
         };
         let producers = log.producers().entries();
         let lasts = producers.filter_map(|(_, known)| Some(known.batches().last()?.last_offset));
+        // A start or a truncation may bring back a producer whose last batch was removed before.
+        let lasts = lasts.filter(|last| !partition.dropped.contains(last));
 
         // A follower may have cut its log where its leader's cleaner has left a gap.
         let of_segment = (partition.views.len() == 1).then(|| segment.offsets.end.plus(-1));
@@ -281,6 +284,13 @@ impl Cleaning {
 }
 
 impl Segment {
+    fn note_dropped(&self, partition: &mut Partition) {
+        let kept = BTreeSet::from_iter(self.batches.iter().map(|one| one.header.last_offset()));
+        let all = partition.batches.iter().map(|one| one.header.last_offset());
+        let dropped = all.filter(|last| self.offsets.contains(last) && !kept.contains(last));
+        partition.dropped.extend(dropped);
+    }
+
     /// A consumer must be told of each aborted transaction that still has records.
     fn check_index(&self, partition: &Partition, verdicts: &mut Verdicts) {
         for transaction in &partition.transactions {

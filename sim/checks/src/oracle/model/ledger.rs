@@ -170,7 +170,13 @@ impl Ledger {
                 }
             }
             PartitionStep::Stands(view) => {
-                let history = audit.written.get(*id).zip(view.committed_epoch);
+                // A replica need not know the epoch of a record that is gone.
+                let last = view.high_watermark.plus(-1);
+                let is_gone = self
+                    .get(*id)
+                    .is_some_and(|all| all.compacted.contains(&last));
+                let epoch = view.committed_epoch.filter(|_| !is_gone);
+                let history = audit.written.get(*id).zip(epoch);
                 let own =
                     history.and_then(|(all, epoch)| all.up_to(Some(epoch), view.high_watermark));
                 self.follow_commits(*id, view, own, verdicts);

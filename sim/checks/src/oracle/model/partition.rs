@@ -21,6 +21,8 @@ pub(super) struct Partition {
     pub transactions: Vec<Transaction>,
     /// The offsets of the records that a cleaner has removed from any replica.
     pub compacted: BTreeSet<Offset>,
+    /// The last offsets of the batches that a cleaner has removed whole.
+    pub dropped: BTreeSet<Offset>,
     /// A request or retention has allowed to delete the records below this offset.
     pub deleted_below: Offset,
     /// The highest high watermark of the leader of each epoch.
@@ -59,6 +61,7 @@ impl Partition {
             records: Vec::new(),
             transactions: Vec::new(),
             compacted: BTreeSet::new(),
+            dropped: BTreeSet::new(),
             deleted_below: Offset::ZERO,
             committed_in: BTreeMap::new(),
             loaded_markers: BTreeSet::new(),
