@@ -27,6 +27,8 @@ const MALLOC: [(&str, &str); 4] = [
     ("MALLOC_TRIM_THRESHOLD_", "536870912"),
     ("MALLOC_MMAP_THRESHOLD_", "268435456"),
 ];
+/// How many runs a worker does. Each leaves a few megabytes behind, and a later run would be blamed.
+const RUNS_MAX: u32 = 100;
 /// How much of a worker's standard error is kept, in bytes.
 const STDERR_MAX: u64 = 4_096;
 
@@ -46,6 +48,7 @@ struct Lane {
     answers: Receiver<String>,
     /// Returns the beginning of the worker's standard error once the worker has ended.
     stderr: thread::JoinHandle<String>,
+    runs: u32,
 }
 
 impl Pool {
@@ -179,7 +182,13 @@ fn run_in(
     match lane.answers.recv_timeout(patience) {
         Ok(line) => {
             let report = serde_json::from_str(&line)?;
-            *slot = Some(lane);
+            lane.runs += 1;
+            if lane.runs < RUNS_MAX {
+                *slot = Some(lane);
+            } else {
+                lane.child.kill()?;
+                lane.child.wait()?;
+            }
             Ok(report)
         }
         Err(RecvTimeoutError::Timeout) => {
@@ -283,6 +292,7 @@ impl Lane {
             requests,
             answers,
             stderr,
+            runs: 0,
         })
     }
 

@@ -32,6 +32,7 @@ use crate::fault::process::sickness;
 use crate::observation::Observation;
 use crate::oracle::Judge;
 use crate::oracle::progress::core::{Broken, core_of};
+use crate::oracle::progress::disruptions::Scope;
 use crate::plan::act::retention_ms;
 use crate::plan::drills::OF_OPERATORS;
 use crate::plan::topics::COMPACTED;
@@ -390,6 +391,8 @@ async fn check_all(
             for member in cluster.members() {
                 member.stop(LAST_DOWN);
             }
+            // Nobody can take over, and a node waits this long for a client that does not read.
+            context.disrupt(Scope::All, milena_rpc::Limits::default().drain);
             until_stopped(context).await?;
         }
         Last::Kill => cluster.nodes().for_each(|member| member.kill(LAST_DOWN)),

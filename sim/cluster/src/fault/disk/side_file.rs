@@ -243,9 +243,7 @@ fn can_be_rebuilt(plan: &Plan, disk: &DiskControl, path: &str) -> bool {
         // Only this file tells damage from a torn end.
         RECOVERY_POINTS => !may_lose(DataLoss::Corruption),
         // Only this file knows a start inside a segment, or below the first one.
-        LOG_STARTS => {
-            !plan.has_tiering() && plan.acts.iter().all(|act| act.kind != "delete-records")
-        }
+        LOG_STARTS => !plan.has_tiering() && logs_start_with_their_files(disk),
         // Without its marker, a log gets no records back from the journal.
         _ if path.ends_with(".journal.deleted") => !may_lose(DataLoss::Unsynced),
         // Only snapshots know the producers of deleted records.
@@ -256,6 +254,20 @@ fn can_be_rebuilt(plan: &Plan, disk: &DiskControl, path: &str) -> bool {
         }
         _ => true,
     }
+}
+
+fn logs_start_with_their_files(disk: &DiskControl) -> bool {
+    let text = disk.contents(LOG_STARTS).unwrap_or_default();
+    let starts = decode_offsets(&String::from_utf8_lossy(&text)).unwrap_or_default();
+    let files = disk.files();
+
+    starts.iter().all(|(dir, start)| {
+        let first = format!("{dir}/{:020}.log", start.get());
+        let mut segments = files
+            .iter()
+            .filter(|path| parent(path) == dir && path.ends_with(".log"));
+        segments.all(|path| *path >= first)
+    })
 }
 
 /// The `old` version of an offset checkpoint, without the offsets that a truncation or a deletion
