@@ -3,7 +3,7 @@
 
 use milena_world::{Salt, Stream};
 
-use crate::plan::act::{CLASSIC_MEMBER, GROUP_MEMBER, HEARTBEATS};
+use crate::plan::act::{GROUP_MEMBER, HEARTBEATS};
 use crate::plan::{Act, Plan};
 use crate::workload::operation::steps::stories::HeartbeatsArgs;
 
@@ -28,18 +28,12 @@ pub(super) fn use_consumer_protocol(plan: &mut Plan) {
         }
     }
 
-    let assignor = |random: &mut Stream| {
-        if random.below(2) == 0 {
-            "uniform"
-        } else {
-            "range"
-        }
-    };
+    let assignor = |random: &mut Stream| ["uniform", "range"][random.below(2) as usize];
 
     let members = plan.acts.iter_mut();
-    for act in members.filter(|act| act.kind == GROUP_MEMBER || act.kind == CLASSIC_MEMBER) {
+    for act in members.filter(|act| act.kind == GROUP_MEMBER) {
         let mut args = std::mem::take(&mut act.args).with("session_ms", session_ms);
-        if act.kind == GROUP_MEMBER && (!is_mixed || random.below(2) == 0) {
+        if !is_mixed || random.below(2) == 0 {
             args = args.with("assignor", format!("server-{}", assignor(&mut random)));
         }
         act.args = args;

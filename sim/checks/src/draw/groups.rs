@@ -7,15 +7,13 @@ use milena_world::{Ratio, Salt, Stream};
 use super::consumer_groups::use_consumer_protocol;
 use super::quiet_group::add_quiet_group;
 use super::subject::{Records, Subject};
-use crate::plan::act::{
-    CLASSIC_MEMBER, COMMIT_OFFSETS, COMPACT_GROUPS, DISTURB_MEMBER, GROUP_MEMBER,
-};
+use crate::plan::act::{COMMIT_OFFSETS, COMPACT_GROUPS, DISTURB_MEMBER, GROUP_MEMBER};
 use crate::plan::groups::{EXPIRY_JUMP_MS, MemberAssignor, PARTITIONS, REPLICAS, RETENTION};
 use crate::plan::{Act, Args, DataLoss, Fault, Plan, Topic};
 use crate::workload::member::{End, MemberArgs};
 use crate::workload::operation::group::compact_groups::CompactGroupsArgs;
 use crate::workload::operation::group::disturb_member::{DisturbMemberArgs, Disturbance};
-use crate::workload::operation::steps::stories::{ClassicMemberArgs, CommitOffsetsArgs, Stall};
+use crate::workload::operation::steps::stories::CommitOffsetsArgs;
 
 /// How many seeds have classic groups.
 const GROUPS: Ratio = Ratio::new(1, 4);
@@ -33,8 +31,6 @@ struct Size {
     groups: u64,
     /// The fewest and the most members of a group.
     members: (u64, u64),
-    /// The most members that a group has on top of these, and that stall.
-    stalling: u64,
     /// One of this many groups has static members.
     static_in: u64,
     /// The sizes of the segments of the coordinators' topic. A whole group must fit into one.
@@ -47,7 +43,6 @@ struct Size {
 const SMALL: Size = Size {
     groups: 2,
     members: (1, 3),
-    stalling: 1,
     static_in: 4,
     segment_bytes: [4_000, 12_000],
     may_lose_offsets: true,
@@ -55,7 +50,6 @@ const SMALL: Size = Size {
 /// In a seed about groups.
 const LARGE: Size = Size {
     members: (2, 5),
-    stalling: 3,
     static_in: 2,
     segment_bytes: [16_000, 32_000],
     ..SMALL
@@ -103,6 +97,9 @@ pub(super) fn with_groups(mut plan: Plan) -> Plan {
     }
 
     add_groups(&mut plan, random, is_classic, SMALL);
+    if is_classic {
+        add_quiet_group(&mut plan);
+    }
     plan
 }
 
@@ -124,9 +121,7 @@ fn draw_subject(plan: &mut Plan) {
     producer.pause_us = plan.safety_ms * 2_000 / RECORDS;
 
     add_groups(plan, random, is_classic, LARGE);
-    if is_classic {
-        add_quiet_group(plan, LARGE.groups);
-    }
+    add_quiet_group(plan);
 
     // The retention passes several times, so that it meets groups in all their states.
     if plan.offsets_expire() {
@@ -245,51 +240,6 @@ impl Draw {
             let at_us = self.random.below(self.duration_us);
             self.add(at_us, DISTURB_MEMBER, args);
         }
-
-        for member in 0..self.random.between(0, self.size.stalling) {
-            self.stalling_member(shared, member as u16);
-        }
-    }
-
-    /// A member of the group with the arguments `shared` that stalls before one of its steps.
-    fn stalling_member(&mut self, shared: MemberArgs, member: u16) {
-        let assignor = match shared.assignor {
-            MemberAssignor::Any => MemberAssignor::Range,
-            named => named,
-        };
-        let session_us = shared.session_ms * 1_000;
-
-        // The long stall outlasts what the other members may wait, so it shows a missing timeout.
-        let short = self.random.between(session_us / 2, 3 * session_us);
-        let long = 5 * session_us + 6_000_000;
-
-        // Two members with the same instance id fence each other.
-        let args = ClassicMemberArgs {
-            group: shared.group,
-            topic: shared.topic,
-            topics: shared.topics,
-            session_ms: shared.session_ms,
-            assignor: assignor.word(),
-            member,
-            instance: self.pick(&[0, 0, 1]),
-            stall: self.pick(&[
-                Stall::Join,
-                Stall::Sync,
-                Stall::Sync,
-                Stall::Rejoin,
-                Stall::Commit,
-                Stall::Leave,
-            ]),
-            quiet: false,
-            beats: self.pick(&[false, true, true]),
-            us: self.pick(&[short, long, long]),
-        };
-
-        // The member that comes first leads the group.
-        let later = self.random.below(self.duration_us);
-        let early = self.random.below(self.duration_us / 8);
-        let at_us = self.pick(&[early, later]);
-        self.add(at_us, CLASSIC_MEMBER, args);
     }
 
     /// The processes of one member. The last one may stay to the end of the run.

@@ -30,8 +30,7 @@ const STALLS: [Stall; 7] = [
     Stall::Leave,
 ];
 
-/// Adds the members of the group with the number `group`.
-pub(super) fn add_quiet_group(plan: &mut Plan, group: u64) {
+pub(super) fn add_quiet_group(plan: &mut Plan) {
     let mut random = Stream::new(plan.seed, Salt::Workload, "quiet group");
 
     // Sessions are short, so that a stall fits between two crashes of the coordinator.
@@ -55,7 +54,7 @@ pub(super) fn add_quiet_group(plan: &mut Plan, group: u64) {
             member += 1;
             let is_static = random.below(4) == 0;
             let args = ClassicMemberArgs {
-                group: group as u16,
+                group: 0,
                 member,
                 topic: 0,
                 topics: 1,

@@ -58,8 +58,6 @@ impl Scale {
     /// Sets the timeouts, and replaces the faults by ones that aim. Groups may need their clocks to jump.
     pub(super) fn apply(self, plan: &mut Plan) {
         for knobs in &mut plan.knobs {
-            // With this, each small batch would wait as long as an idle follower does.
-            *knobs = std::mem::take(knobs).without("replica.fetch.min.bytes");
             for (key, percent) in TIMEOUTS {
                 let ms = self.session_ms * percent / 100;
                 *knobs = std::mem::take(knobs).without(key).with(key, ms);

@@ -4,12 +4,17 @@ use milena_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Tim
 
 use super::{ORACLES, Registered};
 use crate::draw::draw;
-use crate::observation::{LogBatch, Observation, Payload, ReadRecord, RecordId};
+use crate::observation::{LogBatch, MemberId, Observation, Payload, ReadRecord, RecordId};
 use crate::plan::{Mode, Plan, PlanPartition};
 
 pub(crate) const TP: PlanPartition = PlanPartition {
     topic: 0,
     partition: 0,
+};
+pub(crate) const ID: MemberId = MemberId {
+    group: 0,
+    process: 1,
+    instance: 0,
 };
 
 /// Producers 0 (idempotent), 1 (acks=all) and 2 (acks=1, several in flight).

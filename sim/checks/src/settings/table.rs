@@ -58,9 +58,12 @@ pub(crate) const BROKER: &[Section<Plan>] = &[
             Row("replica.socket.timeout.ms=2000|5000"),
         ],
     },
-    // The small writes of coordinators would each wait for the whole time.
+    // The small writes of coordinators would each wait for the whole time. Small runs wait longer.
     Section {
-        applies: |plan| plan.nodes > 1 && !plan.uses_coordinators(),
+        applies: |plan| {
+            let has_strikes = plan.faults.iter().any(|fault| fault.kind == "strike");
+            plan.nodes > 1 && !plan.uses_coordinators() && !has_strikes
+        },
         rows: &[Row(
             "replica.fetch.min.bytes=300 replica.fetch.wait.max.ms=40",
         )],

@@ -11,7 +11,7 @@ use milena_world::{Node, Salt, Stream, digest, mix};
 
 use super::transaction::named;
 use super::{RunContext, client, show_topics};
-use crate::observation::{Observation, Payload, ReadRecord, Wanted};
+use crate::observation::{Observation, Payload, ReadRecord};
 use crate::plan::{PlanPartition, Reader, ReaderKind};
 
 /// How long a consumer waits after an error.
@@ -269,38 +269,15 @@ pub(super) async fn latest(
         .await?;
 
     let offset = found.offset;
+    let epoch = found.leader_epoch;
     let observe = |seen| context.judge.observe(node, &seen);
-
-    let wanted = match spec {
-        OffsetSpec::Latest => {
-            observe(Observation::Latest { tp, asked, offset });
-            return Ok(offset);
+    match spec {
+        OffsetSpec::Latest => observe(Observation::Latest { tp, asked, offset }),
+        OffsetSpec::At(_) | OffsetSpec::MaxTimestamp if offset >= Offset::ZERO => {
+            observe(Observation::EpochTold { tp, offset, epoch });
         }
         // The earliest offset of an empty log has no record, so its epoch is not reported.
-        OffsetSpec::Earliest => {
-            let at = context.cluster.world.now();
-            observe(Observation::LogStart {
-                tp,
-                asked,
-                offset,
-                at,
-            });
-            return Ok(offset);
-        }
-        OffsetSpec::At(time) => Wanted::At(time),
-        OffsetSpec::MaxTimestamp => Wanted::Newest,
-    };
-
-    let is_record = offset >= Offset::ZERO;
-    observe(Observation::ByTime {
-        tp,
-        asked,
-        wanted,
-        found: is_record.then_some((found.timestamp, offset)),
-    });
-    if is_record {
-        let epoch = found.leader_epoch;
-        observe(Observation::EpochTold { tp, offset, epoch });
+        _ => {}
     }
 
     Ok(offset)
@@ -392,15 +369,6 @@ async fn report(
                 high_watermark: fetched.high_watermark.offset(),
                 broker,
             });
-            observe(Observation::LogStart {
-                tp,
-                asked,
-                offset: fetched.log_start_offset.offset(),
-                at: context.cluster.world.now(),
-            });
-        }
-        Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
-            observe(Observation::OutOfRange { tp, from });
         }
         Err(ClientError::Batch(reason)) => {
             let reason = reason.clone();

@@ -405,6 +405,7 @@ pub enum Observation {
     /// A broker answers such a request, or any other one with a final error.
     Answered(Reply),
     /// A fetch was rejected because its offset is out of range.
+    #[deprecated = "nothing reports this; the model sees the decision itself"]
     OutOfRange {
         /// The partition.
         tp: PlanPartition,
@@ -430,6 +431,7 @@ pub enum Observation {
         offset: Offset,
     },
     /// ListOffsets searched by time.
+    #[deprecated = "nothing reports this; the model sees the decision itself"]
     ByTime {
         /// The partition.
         tp: PlanPartition,
@@ -448,6 +450,7 @@ pub enum Observation {
         to: Offset,
     },
     /// A client learned the log start, or a lower bound of it.
+    #[deprecated = "nothing reports this; the model sees the decision itself"]
     LogStart {
         /// The partition.
         tp: PlanPartition,

@@ -58,6 +58,7 @@ pub enum OfTransaction {
     /// A fetch was answered.
     Read(CommittedRead),
     /// ListOffsets reported the last stable offset.
+    #[deprecated = "nothing reports this; the model sees the decision itself"]
     Stable {
         /// The partition.
         tp: PlanPartition,

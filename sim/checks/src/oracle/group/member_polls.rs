@@ -122,12 +122,6 @@ mod tests {
     use super::*;
     use crate::oracle::history::*;
 
-    const ID: MemberId = MemberId {
-        group: 0,
-        process: 1,
-        instance: 0,
-    };
-
     fn member(what: OfMember) -> Observation {
         Observation::Member { id: ID, what }
     }

@@ -132,12 +132,6 @@ mod tests {
     use super::*;
     use crate::oracle::history::*;
 
-    const ID: MemberId = MemberId {
-        group: 0,
-        process: 1,
-        instance: 0,
-    };
-
     fn got(offset: i64, record: RecordId) -> Observation {
         let records = vec![(Offset(offset), Some(record))];
         Observation::Member {
