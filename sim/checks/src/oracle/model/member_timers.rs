@@ -8,6 +8,8 @@ use super::member_requests::{AWAY, Asked, Step};
 pub(super) struct Timers {
     pub session: Window,
     pub duty: Option<(Duty, Window)>,
+    /// Whether it has renewed its session while it waits. In Kafka, a first join then ends with that.
+    pub is_impatient: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

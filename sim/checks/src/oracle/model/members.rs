@@ -280,8 +280,8 @@ impl Group {
         }
 
         let now = change.decision.now.monotonic;
-        let Timers { session, duty } = &self.timers[id];
-        let grace = if self.is_waiting(id) {
+        let Timers { session, duty, .. } = &self.timers[id];
+        let grace = if self.is_waiting(id) && !self.timers[id].is_impatient {
             WAITING_MAX.saturating_sub(change.session_of(member))
         } else {
             Duration::ZERO
@@ -352,6 +352,10 @@ impl Group {
                 None => self.first_timers(member, &change),
             };
 
+            let step = own.map(|(asked, _)| &asked.step);
+            let renews = matches!(step, Some(Step::Heartbeat(_) | Step::Commit));
+            timers.is_impatient = self.is_waiting(id) && (timers.is_impatient || renews);
+
             let is_heard = answered.contains(id) || (begins_phase && after.stage == Stage::Syncing);
             timers.follow_session(own, is_heard, after, now.after(change.session_of(member)));
 
@@ -390,6 +394,7 @@ impl Group {
                 latest: Some(own.max(inherited)),
             },
             duty: (predecessor.is_some() && is_classic).then_some((Duty::Sync, in_phase)),
+            is_impatient: false,
         }
     }
 
