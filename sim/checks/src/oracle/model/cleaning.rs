@@ -213,6 +213,8 @@ impl Cleaning {
                 let is_followed = others.any(|other| {
                     other.producer_id == header.producer_id
                         && !other.attributes.is_control()
+                        // A follower never gets a batch that its leader's cleaner has removed.
+                        && !partition.dropped.contains(&other.last_offset())
                         && (base.next()..self.dirty.end).contains(&other.base_offset)
                 });
                 verdicts.require(&LATEST_VALUE, !is_followed, || {
