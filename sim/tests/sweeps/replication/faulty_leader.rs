@@ -264,9 +264,9 @@ async fn follow_faulty_leader(operator: &Operator) {
         operator.write(partition, 20, 5).await;
     }
 
-    // The followers will have batches that no leader has appended, with gaps between them.
+    // The followers will have batches that no leader has appended, with gaps, and a false log start.
     let judge = operator.run.judge();
-    judge.suspend(&["log-state", "witness-overclaims"]);
+    judge.suspend(&["log-state", "retained", "witness-overclaims"]);
     leaders[0].is_faulty.store(true, Ordering::Relaxed);
     operator.sleep_ms(20_000).await;
 

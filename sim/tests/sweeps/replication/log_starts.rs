@@ -15,6 +15,7 @@ use super::sweep;
 fn a_follower_whose_log_starts_after_the_leaders_end_starts_again() {
     let marks = ["a follower gave up its log, which starts behind its leader's end"];
     sweep(4, "", &marks, async |operator| {
+        operator.run.judge().allow_loss("t3100");
         let (last, others) = operator.brokers.split_last().unwrap();
         operator.create_topic().await;
         operator.write(0, 20, 5).await;
