@@ -18,7 +18,10 @@ pub fn failure_file(report: &Report, commit: &str) -> Option<String> {
     let kept = report.kept(commit)?;
     let message = broken.message.replace('\n', "\n# ");
     let name = name(report)?;
-    let sim = crate::checkout::program();
+
+    // The file may be passed on, so it names the program without the folder that it has here.
+    let program = crate::checkout::program();
+    let sim = program.rsplit('/').next().unwrap_or_default();
     Some(format!(
         "# {message}\n# {sim} replay {FAILURES}/{name}\n{kept}"
     ))

@@ -301,7 +301,7 @@ impl Lane {
         let status = self.child.wait()?;
         drop(self.requests);
 
-        let stderr = self.stderr.join().unwrap_or_default();
+        let stderr = milena_world::without_build_paths(&self.stderr.join().unwrap_or_default());
         let rule = if stderr.contains("memory allocation of") {
             "out-of-memory"
         } else {

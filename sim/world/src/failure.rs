@@ -112,8 +112,49 @@ fn describe(info: &PanicHookInfo<'_>) -> String {
     let message = info
         .payload_as_str()
         .unwrap_or("(a panic without a message)");
-    match info.location() {
+    let text = match info.location() {
         Some(place) => format!("{message} ({}:{})", place.file(), place.line()),
         None => message.to_owned(),
+    };
+    without_build_paths(&text)
+}
+
+/// `text` with each absolute path of a Rust file cut down to the part from its crate's folder on.
+/// The rest tells where the program was built, and would give a seed another hash on each machine.
+pub fn without_build_paths(text: &str) -> String {
+    let is_boundary = |letter: char| letter.is_whitespace() || "()[]`'\"".contains(letter);
+    let mut result = String::new();
+    for word in text.split_inclusive(is_boundary) {
+        let is_source_path = word.starts_with('/') && word.contains(".rs:");
+        if !is_source_path {
+            result.push_str(word);
+            continue;
+        }
+
+        let crate_end = word.rfind("/src/").unwrap_or(word.len());
+        let start = word[..crate_end].rfind('/').unwrap_or(0);
+        result.push_str(&word[start + 1..]);
+    }
+    result
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_keeps_no_path_of_the_build_machine() {
+        let of_library = "empty (/home/ann/.cargo/registry/src/index-1/bytes-1.9.0/src/lib.rs:7)";
+        assert_eq!(
+            without_build_paths(of_library),
+            "empty (bytes-1.9.0/src/lib.rs:7)"
+        );
+        assert_eq!(
+            without_build_paths("at /home/ann/app.rs:3:9:\nx"),
+            "at app.rs:3:9:\nx"
+        );
+
+        let of_workspace = "/data/t0-0 is gone (src/storage/log/src/read.rs:37)";
+        assert_eq!(without_build_paths(of_workspace), of_workspace);
     }
 }

@@ -70,7 +70,7 @@ pub use crash_disk::CrashDisk;
 pub use disk::DiskControl;
 pub use double::{Divergence, double_run, double_run_with};
 pub use entropy::{Ratio, Salt, Stream};
-pub use failure::Failure;
+pub use failure::{Failure, without_build_paths};
 pub use hold::Hold;
 pub use net::{CONNECT_TIMEOUT_NS, Frame, SEND_FILE_CHUNK, Side, Tap};
 pub use node::{Node, start};
