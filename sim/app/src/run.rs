@@ -17,7 +17,7 @@ use super::{Process, Simulation, escape};
 use milena_sim_cluster::cluster::Cluster;
 use milena_sim_cluster::fingerprint::fingerprint;
 use milena_sim_cluster::logs::keep_logs;
-use milena_sim_cluster::plan::{Plan, ServiceKind};
+use milena_sim_cluster::plan::{Fault, Plan, ServiceKind};
 use milena_sim_cluster::run::{detail, options_of, rule_of};
 
 // The rules that a run of an application can break, beside those of every run.
@@ -253,15 +253,19 @@ impl<S: Send + Sync + 'static> Run<S> {
     }
 
     fn schedule_faults(&self) {
-        for fault in self.cluster.plan().faults.clone() {
-            let cluster = self.cluster.clone();
-            self.cluster.spawn("fault", async move {
-                let world = &cluster.world;
-                world.sleep_until(Duration::from_micros(fault.at_us)).await;
+        let cluster = self.cluster.clone();
+        let start = move |fault: Fault| {
+            let target = cluster.clone();
+            cluster.spawn("fault", async move {
+                let world = &target.world;
                 world.note("fault", format_args!("{}{}", fault.kind, fault.args));
-                fault.act(&cluster).await;
+                fault.act(&target).await;
             });
-        }
+        };
+
+        let faults = self.cluster.plan().faults.clone();
+        self.cluster
+            .start_on_time(faults, |fault| fault.at_us, start);
     }
 
     /// Starts `program` on the machine of the test. An error breaks `rule`.

@@ -27,6 +27,7 @@ mod serve_rules;
 mod streams;
 mod support;
 mod telemetry;
+mod timed_lines;
 mod tutorial;
 mod view;
 

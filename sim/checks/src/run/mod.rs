@@ -16,10 +16,12 @@ mod script;
 mod security;
 mod shared_limits;
 mod tiering;
+mod timed_lines;
 mod transactions;
 mod wait;
 
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use milena_sim_cluster::run::{options_of, rule_of};
 use milena_sim_sites::{Drill, Starter, Watch};
@@ -63,10 +65,18 @@ impl Outcome {
 }
 
 /// Runs `plan` on its own thread.
-pub fn execute(mut plan: Plan, how: &How) -> Outcome {
+pub fn execute(plan: Plan, how: &How) -> Outcome {
+    execute_until(plan, how, Duration::MAX)
+}
+
+/// As [`execute`], but a run that lasts until the virtual time `end` fails there with `time-limit`.
+/// Its events until then are those of the whole run.
+pub fn execute_until(mut plan: Plan, how: &How, end: Duration) -> Outcome {
     plan.acts.iter_mut().for_each(add_omitted_numbers);
 
-    let options = options_of(&plan, how.record);
+    let mut options = options_of(&plan, how.record);
+    options.limit = options.limit.min(end);
+
     let counts = Arc::new(Mutex::new(Counts::default()));
     let result = {
         let plan = plan.clone();

@@ -24,6 +24,7 @@ use super::queues::{check_lossy_queue, check_queues, start_last_workers};
 use super::security::check_security;
 use super::shared_limits::check_shared_limits;
 use super::tiering::TierWatch;
+use super::timed_lines::{start_acts, start_faults};
 use super::transactions::{check_transactions, transactions_end};
 use super::wait::{POLL_INTERVAL, TIMEOUT, in_time, last_client, until};
 use crate::cluster::Cluster;
@@ -34,7 +35,6 @@ use crate::oracle::Judge;
 use crate::oracle::progress::core::{Broken, core_of};
 use crate::oracle::progress::disruptions::Scope;
 use crate::plan::act::retention_ms;
-use crate::plan::drills::OF_OPERATORS;
 use crate::plan::topics::COMPACTED;
 use crate::plan::{Damage, DataLoss, Fault, Last, Plan, PlanPartition, ReaderKind};
 use crate::probes::HEARTBEAT_LEFT_OUT;
@@ -78,17 +78,7 @@ pub(super) async fn run_phases(
     }
     let tiers = TierWatch::start(&context);
 
-    for fault in &plan.faults {
-        let context = context.clone();
-        let world = world.clone();
-        let fault = fault.clone();
-        cluster.spawn("fault", async move {
-            world.sleep_until(Duration::from_micros(fault.at_us)).await;
-            world.note("fault", format_args!("{}{}", fault.kind, fault.args));
-            context.inject(&fault).await;
-        });
-    }
-
+    start_faults(&context, &plan);
     let precautions = Precautions::start(&cluster, watch, starter);
     start_clients(&context, &plan);
     for service in &plan.services {
@@ -168,19 +158,7 @@ pub(super) fn start_clients(context: &RunContext, plan: &Plan) {
         });
     }
 
-    for act in &plan.acts {
-        if OF_OPERATORS.contains(&act.kind.as_str()) || act.kind == strain::OPERATION.name {
-            continue;
-        }
-
-        let act = act.clone();
-        start(context, act.client, "act", |context, runtime| async move {
-            let world = context.cluster.world.clone();
-            world.sleep_until(Duration::from_micros(act.at_us)).await;
-            world.note("act", format_args!("{}{}", act.kind, act.args));
-            perform(&act, &context, &runtime).await;
-        });
-    }
+    start_acts(context, plan);
 
     for (index, reader) in (0..).zip(&plan.readers) {
         start(context, reader.client, "read", |context, runtime| {

@@ -22,6 +22,7 @@ mod served;
 mod services;
 mod site;
 mod tier_audit;
+mod timeline;
 mod topic_history;
 mod traffic;
 

@@ -6,6 +6,8 @@
 //! - `sleep` lasts at least 1 ms: [`Delay`] sets the exact deadline;
 //! - timers are never cancelled, and each poll adds one: [`Delay`] registers one, whose waker is
 //!   emptied on drop;
+//! - timers with one deadline fire in an order that depends on all other timers, even on those of
+//!   the far future: [`TIMERS`] wakes them in the order in which they were set;
 //! - a node keeps a weak pointer to every task until its tasks are counted: they are counted here;
 //! - `kill` drops tasks at their next turn, after the crash: `node.rs` drops them immediately;
 //! - task ids are process-wide: they are never read;
@@ -17,6 +19,7 @@
 pub(crate) mod stepped;
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -48,6 +51,10 @@ struct Current {
 thread_local! {
     static CURRENT: RefCell<Option<Current>> = const { RefCell::new(None) };
     static LIVE_TIMERS: Cell<u64> = const { Cell::new(0) };
+    /// The timers that have not fired, by their deadline and their number.
+    static TIMERS: RefCell<BTreeMap<(u64, u64), Arc<TimerWaker>>> =
+        const { RefCell::new(BTreeMap::new()) };
+    static TIMERS_SET: Cell<u64> = const { Cell::new(0) };
     static LIVE_TASKS: Cell<u64> = const { Cell::new(0) };
     static SPAWNS: Cell<u32> = const { Cell::new(0) };
 }
@@ -89,6 +96,7 @@ where
 
         // madsim leaks a runtime if a handle outlives it
         CURRENT.with(|slot| slot.borrow_mut().take());
+        drop(TIMERS.take());
         value
     };
 
@@ -151,6 +159,7 @@ pub(crate) fn live_timers() -> u64 {
 /// The waker of a timer. It is empty once the `Delay` is dropped.
 #[derive(Default)]
 struct TimerWaker {
+    at_ns: u64,
     waker: Mutex<Option<Waker>>,
     /// Whether the timer has fired or was dropped, and so no longer counts as live.
     rung: AtomicBool,
@@ -170,15 +179,33 @@ impl TimerWaker {
             .unwrap_or_else(PoisonError::into_inner)
             .take()
     }
-}
 
-impl Wake for TimerWaker {
-    fn wake(self: Arc<Self>) {
+    /// Wakes the task that waits. Only the first call has an effect.
+    fn ring(&self) {
         self.retire();
         if let Some(waker) = self.take() {
             waker.wake();
         }
     }
+}
+
+impl Wake for TimerWaker {
+    fn wake(self: Arc<Self>) {
+        while let Some(timer) = take_timer_due_at(self.at_ns) {
+            timer.ring();
+        }
+
+        // The timers of a stepped world are not among them.
+        self.ring();
+    }
+}
+
+/// Removes the first of [`TIMERS`], unless it is later than `at_ns`.
+fn take_timer_due_at(at_ns: u64) -> Option<Arc<TimerWaker>> {
+    TIMERS.with_borrow_mut(|timers| {
+        let first = timers.first_entry()?;
+        (first.get().at_ns <= at_ns).then(|| first.remove())
+    })
 }
 
 /// Ready at an exact moment of virtual time.
@@ -208,6 +235,10 @@ impl Delay {
         }
 
         with_current(|current| {
+            let number = TIMERS_SET.replace(TIMERS_SET.get() + 1);
+            TIMERS
+                .with_borrow_mut(|timers| timers.insert((self.at_ns, number), timer_waker.clone()));
+
             let left = self.at_ns.saturating_sub(nanos(current.time.elapsed()));
             let at = current.time.now_instant() + Duration::from_nanos(left);
             let mut sleep: Pin<Box<Sleep>> = Box::pin(current.time.sleep_until(at));
@@ -256,6 +287,7 @@ impl Future for Delay {
                 // madsim keeps a timer until its deadline, even if nobody waits for it.
                 let _charge = Charge::nobody();
                 let timer_waker = Arc::new(TimerWaker {
+                    at_ns: self.at_ns,
                     waker: Mutex::new(Some(cx.waker().clone())),
                     ..TimerWaker::default()
                 });

@@ -33,7 +33,8 @@ pub(crate) use topic::compact::read_back;
 pub(crate) use topic::recreate_topic::read_lives;
 
 use super::RunContext;
-use crate::plan::act::{CLASSIC_MEMBER, MONITOR};
+use crate::plan::act::{CLASSIC_MEMBER, MONITOR, STEPS};
+use crate::plan::steps::ONLY;
 use crate::plan::typed::Arguments;
 use crate::plan::{Act, Args, PlanError};
 
@@ -203,7 +204,11 @@ pub(crate) fn read_act(mut args: Args) -> Result<Act, PlanError> {
     })?;
 
     let args = with_defaults(&name, args);
-    args.check(operation.numbers, operation.words)?;
+    let mut typed = args.clone();
+    if name == STEPS {
+        typed = typed.without(ONLY);
+    }
+    typed.check(operation.numbers, operation.words)?;
     (operation.check)(&args)?;
     Ok(Act::new(at_us, client, &name, args))
 }

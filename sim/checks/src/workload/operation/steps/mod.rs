@@ -24,9 +24,10 @@ use milena_world::{Salt, Stream};
 pub(crate) use logs::read_everything;
 
 use crate::plan::act::STEPS;
+use crate::plan::steps::Selection;
 use crate::plan::topics::OF_STEPS as TOPICS;
-use crate::plan::typed::{arguments, words};
-use crate::workload::operation::{Operation, performed_by};
+use crate::plan::typed::{Arguments, arguments, words};
+use crate::workload::operation::Operation;
 use crate::workload::{GROUP_KEY, RunContext, TRANSACTION_KEY, client, find_coordinator};
 
 /// The ids of groups, and also the transactional ids.
@@ -38,9 +39,16 @@ const REMEMBERED: usize = 6;
 pub(crate) const OPERATION: Operation = Operation {
     name: STEPS,
     what: "sends single requests of producers, members and operators in any order, on names that \
-           all such clients share",
+           all such clients share; `only=3,7,20-25` leaves out its other steps",
     guarantees: &["D9", "G6", "G12", "L16", "X2", "X7", "X10"],
-    ..performed_by!(run)
+    numbers: StepsArgs::NUMBERS,
+    words: StepsArgs::WORDS,
+    draw: |_| {},
+    check: |args| StepsArgs::read(args).and(Selection::of(args)).map(drop),
+    act: |context, runtime, args| {
+        let selection = Selection::of(&args).expect("the plan was drawn or checked");
+        Box::pin(run(context, runtime, StepsArgs::of(&args), selection))
+    },
 };
 
 arguments! {
@@ -63,32 +71,23 @@ words! {
     }
 }
 
-async fn run(context: RunContext, runtime: Runtime, args: StepsArgs) {
+async fn run(context: RunContext, runtime: Runtime, args: StepsArgs, selection: Selection) {
     let mut actor = Actor::new(&context, &runtime, args.salt, args.scale_ms);
+    let stream = |name: String| Stream::new(args.salt, Salt::Workload, &name);
 
-    for _ in 0..args.count {
+    // Each step has its own random numbers, and one that is left out keeps its pause. So the others
+    // stay much the same, and come at about the same times.
+    for number in 0..args.count {
         if context.progress.is_over() {
             return;
         }
 
-        // Changes of topics are rare, or nothing else could last.
-        let subject = match actor.random.below(40) {
-            0..22 => args.mostly,
-            22 => Subject::Topics,
-            _ => actor.pick(&Subject::ALL[..4]),
-        };
-        let answered = match subject {
-            _ if actor.one_in(12) => actor.send_again().await,
-            Subject::Transactions => actor.step_of_producer().await,
-            Subject::Groups => actor.step_of_member().await,
-            Subject::Queues => actor.step_of_worker().await,
-            Subject::Logs => actor.step_of_log().await,
-            Subject::Topics => actor.step_of_operator().await,
-        };
-        if answered.is_some() {
+        actor.random = stream(format!("step {number}"));
+        if selection.contains(number) && actor.step(args.mostly).await.is_some() {
             context.cluster.did(STEPS);
         }
 
+        actor.random = stream(format!("pause {number}"));
         actor.pause().await;
     }
 }
@@ -151,6 +150,24 @@ impl Actor {
             producer: producers::Producer::default(),
             member: groups::Member::default(),
             ends: BTreeMap::new(),
+        }
+    }
+
+    /// Performs a random step. `None` if it gets no answer.
+    async fn step(&mut self, mostly: Subject) -> Option<()> {
+        // Changes of topics are rare, or nothing else could last.
+        let subject = match self.random.below(40) {
+            0..22 => mostly,
+            22 => Subject::Topics,
+            _ => self.pick(&Subject::ALL[..4]),
+        };
+        match subject {
+            _ if self.one_in(12) => self.send_again().await,
+            Subject::Transactions => self.step_of_producer().await,
+            Subject::Groups => self.step_of_member().await,
+            Subject::Queues => self.step_of_worker().await,
+            Subject::Logs => self.step_of_log().await,
+            Subject::Topics => self.step_of_operator().await,
         }
     }
 

@@ -1,0 +1,49 @@
+//! Starts the faults and the acts of a plan, each at its time and in a task of its own.
+
+use milena_runtime::Lane;
+
+use crate::plan::drills::OF_OPERATORS;
+use crate::plan::{Act, Fault, Plan};
+use crate::workload::operation::strain;
+use crate::workload::{RunContext, perform};
+
+pub(super) fn start_faults(context: &RunContext, plan: &Plan) {
+    let cluster = &context.cluster;
+    let context = context.clone();
+    let start = move |fault| start_fault(context.clone(), fault);
+    cluster.start_on_time(plan.faults.clone(), |fault| fault.at_us, start);
+}
+
+fn start_fault(context: RunContext, fault: Fault) {
+    context.cluster.clone().spawn("fault", async move {
+        let world = &context.cluster.world;
+        world.note("fault", format_args!("{}{}", fault.kind, fault.args));
+        context.inject(&fault).await;
+    });
+}
+
+pub(super) fn start_acts(context: &RunContext, plan: &Plan) {
+    // These belong to the precautions, or to the last phase.
+    let mut acts = plan.acts.clone();
+    acts.retain(|act| {
+        !OF_OPERATORS.contains(&act.kind.as_str()) && act.kind != strain::OPERATION.name
+    });
+
+    let cluster = &context.cluster;
+    let context = context.clone();
+    let start = move |act: Act| start_act(context.on(act.client), act);
+    cluster.start_on_time(acts, |act| act.at_us, start);
+}
+
+fn start_act(context: RunContext, act: Act) {
+    // A fault may have ended the client machine for good.
+    let Some(runtime) = context.cluster.client(context.client).runtime() else {
+        return;
+    };
+
+    drop(runtime.clone().spawn(Lane::Data, "act", async move {
+        let world = &context.cluster.world;
+        world.note("act", format_args!("{}{}", act.kind, act.args));
+        perform(&act, &context, &runtime).await;
+    }));
+}
