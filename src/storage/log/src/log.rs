@@ -16,6 +16,7 @@ use crate::damage::Damaged;
 use crate::directory::submission::{Submission, Writer};
 use crate::epochs::LeaderEpochs;
 use crate::journal::format::Place;
+use crate::lifecycle::lease::PathLease;
 use crate::producers::Producers;
 use crate::read::readers::Readers;
 use crate::segment::Segment;
@@ -34,6 +35,8 @@ use crate::{AppendError, Journal, LogConfig, LogError, LogStep, LogView};
 pub struct Log {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) dir: String,
+    /// For tasks that use paths in `dir` without the writer.
+    pub(crate) lease: PathLease,
     pub(crate) topic_id: TopicId,
     pub(crate) config: LogConfig,
     pub(crate) writer: Writer,

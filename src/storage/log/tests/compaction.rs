@@ -2,6 +2,7 @@
 //! order; consumers can continue from any offset; and a cleaning that is interrupted at any disk
 //! operation leaves either the old or the new log.
 
+mod deleted_log;
 mod old_snapshots;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -227,3 +227,34 @@ fn a_power_loss_during_opening_loses_no_producer() {
 
     assert!(interrupted > 100, "{interrupted}");
 }
+
+/// The log start passes a roll whose files are not synced, and then the power fails.
+#[test]
+fn a_snapshot_without_its_batches_is_completed_before_their_segment_goes() {
+    for harm in ["torn", "emptied", "lost"] {
+        let disk = CrashDisk::new(1);
+        let (points, mut log) = log_of(&disk, 4);
+        let first = log.segment_bases()[1];
+        block_on(log.raise_start(first, first)).unwrap();
+        drop((log, points));
+
+        disk.power_loss_losing_all();
+        let path = format!("{DIR}/{:020}.batches", first.get());
+        match harm {
+            "torn" => disk.tamper(&path, |bytes| bytes[20..].fill(0)),
+            "emptied" => disk.tamper(&path, Vec::clear),
+            _ => disk.vanish(&path),
+        }
+
+        // The second opening has only the files that the first one left.
+        for opening in 0..2 {
+            let (log, _) = crate::support::open(&disk.mount(), DIR).unwrap();
+            assert_eq!(log.segment_bases()[0], first);
+            let known = log.producers().get(PRODUCER).unwrap().batches();
+            assert_eq!(known.count(), 5, "{harm}, opening {opening}");
+
+            drop(log);
+            disk.power_loss_losing_all();
+        }
+    }
+}

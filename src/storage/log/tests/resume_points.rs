@@ -199,3 +199,38 @@ fn a_resume_point_of_other_records_is_not_used() {
     test.kill_and_open();
     assert_eq!(test.producer_ids(), [8]);
 }
+
+#[test]
+fn an_inspection_knows_no_wrong_epoch_below_the_log_start() {
+    let mut test = Test::new();
+
+    // The roll writes a checkpoint that has only the first epoch.
+    test.log.set_config(LogConfig {
+        segment_bytes: 1000,
+        ..CONFIG
+    });
+    test.append([batch(0, 1, 800, 1000)], 1);
+    test.append([batch(1, 1, 200, 1000)], 1);
+    assert_eq!(test.log.segment_bases(), [Offset(0), Offset(1)]);
+
+    test.log.set_config(CONFIG);
+    for tag in 2..6 {
+        test.append([batch(tag, 1, 20, 1000)], 2);
+    }
+    test.checkpoint();
+
+    let start = Offset(4);
+    let end = Offset(6);
+    block_on(test.log.raise_start(start, end)).unwrap();
+    block_on(test.log.write_resume_point()).unwrap();
+    test.disk.kill();
+
+    let disk = test.disk.mount();
+    let inspected = block_on(Log::inspect(&disk, DIR, CONFIG, start..end));
+    let view = inspected.unwrap().unwrap();
+    let served = block_on(view.read(start, 1000, end, true)).unwrap();
+    assert!(!served.is_empty());
+
+    test.kill_and_open();
+    assert_eq!(view.epochs(), test.log.epochs());
+}

@@ -200,9 +200,7 @@ impl Cleaner {
             Ok(()) => self.schedule.with(|schedule| schedule.cleaned(id)).await,
             // a log can be deleted while it is cleaned, and then its files cannot be written
             Err(CleanError::Write(_)) if candidate.is_gone().await => {
-                sometimes!("a log was deleted while it was cleaned");
-                let closed = CleanError::Stopped("the log was closed");
-                self.postpone(&candidate.partition, &closed);
+                self.postpone(&candidate.partition, &CleanError::LogGone);
             }
             Err(error) => self.postpone(&candidate.partition, &error),
         }
@@ -219,13 +217,18 @@ impl Cleaner {
                 let is_new_error = self.schedule.with_now(|schedule| {
                     schedule.retry_later(id, now, self.config.backoff, error.to_string())
                 });
-                if matches!(error, CleanError::Stopped(_)) || !is_new_error {
+                let is_stopped = matches!(error, CleanError::Stopped(_) | CleanError::LogGone);
+                if is_stopped || !is_new_error {
                     tracing::debug!(partition = %name, %error, "cleaning given up");
                 } else {
                     tracing::warn!(partition = %name, %error, "not cleaned; trying again later");
                 }
 
                 sometimes!("a cleaning was given up");
+                sometimes!(
+                    "a log was deleted while it was cleaned",
+                    matches!(error, CleanError::LogGone)
+                );
                 sometimes!(
                     "there was no space to clean a log",
                     matches!(error, CleanError::NoSpace)

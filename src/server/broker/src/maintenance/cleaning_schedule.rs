@@ -30,9 +30,10 @@ pub(crate) enum AfterFailure {
 /// read does not, as for a fetch.
 pub(crate) fn after_failure(error: &CleanError) -> AfterFailure {
     match error {
-        CleanError::Stopped(_) | CleanError::NoSpace | CleanError::Read(_) => {
-            AfterFailure::RetryLater
-        }
+        CleanError::Stopped(_)
+        | CleanError::LogGone
+        | CleanError::NoSpace
+        | CleanError::Read(_) => AfterFailure::RetryLater,
         CleanError::Damaged { .. } => AfterFailure::Exclude,
         CleanError::Write(_) => AfterFailure::FailDirectory,
     }

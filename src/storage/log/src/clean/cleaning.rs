@@ -8,7 +8,8 @@
 //! 5. After the last group, the caller writes to the checkpoint up to which offset the log is
 //!    clean.
 //!
-//! It never changes a file of the log. It can be stopped between two reads.
+//! It never changes a file of the log. It can be stopped between two reads, and ends with its log:
+//! it creates and removes its files only under the log's lease (`lifecycle::lease`).
 
 use std::sync::Arc;
 
@@ -26,6 +27,7 @@ use super::swap::NewSegment;
 use super::throttle::Throttle;
 use super::transactions::{Marker, Survey, Transactions};
 use super::{CleanRules, DirtySection, SegmentFacts, measure};
+use crate::lifecycle::lease::PathLease;
 use crate::names::{SegmentFile, join, segment_file};
 use crate::read::chain::{Chain, Link};
 use crate::read::walk::Walk;
@@ -62,6 +64,7 @@ pub struct KeyMemory {
 pub struct Cleaning {
     disk: Arc<dyn Disk>,
     dir: String,
+    lease: PathLease,
     index_interval_bytes: u32,
     group_limits: GroupLimits,
     view: Arc<LogView>,
@@ -127,6 +130,7 @@ impl Log {
         Cleaning {
             disk: self.disk.clone(),
             dir: self.dir.clone(),
+            lease: self.lease.clone(),
             index_interval_bytes: self.config.index_interval_bytes,
             group_limits: GroupLimits {
                 bytes: u64::from(self.config.segment_bytes),
@@ -236,7 +240,7 @@ impl Cleaning {
             let is_changed = count > 1 || gains_entries || self.filter_mut().is_changed;
             if result.is_ok() && is_changed {
                 let aborted = std::mem::take(&mut self.filter_mut().aborted);
-                result = new.seal(&aborted).await.map_err(CleanError::of_write);
+                result = new.seal(&aborted).await;
             }
 
             match result {
@@ -265,6 +269,25 @@ impl Cleaning {
             .map_or_else(Cleaned::default, |filter| filter.cleaned)
     }
 
+    /// Fails if the caller wants to stop, or if the log is gone. The cleaning of a deleted log could
+    /// otherwise keep a cleaner thread, and the space of the log's files, for hours.
+    async fn check_not_stopped(&self, context: &TaskContext<'_>) -> Result<(), CleanError> {
+        if (context.is_stopped)() {
+            return Err(CleanError::Stopped("a stop was requested"));
+        }
+
+        self.lease.hold().await.ok_or(CleanError::LogGone).map(drop)
+    }
+
+    async fn next_chunk(
+        &self,
+        batches: &mut Batches,
+        context: &TaskContext<'_>,
+    ) -> Result<Option<Vec<StoredBatch>>, CleanError> {
+        self.check_not_stopped(context).await?;
+        batches.next_chunk(context).await
+    }
+
     /// Reads the batch headers up to the stable offset to find aborted and open transactions.
     async fn survey(&self, context: &TaskContext<'_>) -> Result<Survey, CleanError> {
         let mut survey = Survey::default();
@@ -272,7 +295,7 @@ impl Cleaning {
             if segment.base >= self.stable {
                 continue;
             }
-            check_not_stopped(context)?;
+            self.check_not_stopped(context).await?;
 
             let mut walk = Walk::from_start(&self.view, segment);
             while !walk.is_at_end() {
@@ -338,7 +361,7 @@ impl Cleaning {
             }
 
             let mut batches = Batches::of(&self.view, segment);
-            while let Some(chunk) = batches.next_chunk(context).await? {
+            while let Some(chunk) = self.next_chunk(&mut batches, context).await? {
                 let job = move || -> Result<(Mapper, Option<Offset>), CleanError> {
                     for batch in chunk {
                         if let Some(full_at) = mapper.batch(&in_format_v2(batch)?)? {
@@ -365,6 +388,8 @@ impl Cleaning {
         let base = old[0].base;
         let path = join(&self.dir, &segment_file(base, SegmentFile::Log));
         let path = format!("{path}{}", super::swap::CLEANED);
+
+        let _lease = self.lease.hold().await.ok_or(CleanError::LogGone)?;
         let file = self
             .disk
             .open(&path, Open::Write)
@@ -383,6 +408,7 @@ impl Cleaning {
         Ok(NewSegment {
             disk: self.disk.clone(),
             dir: self.dir.clone(),
+            lease: self.lease.clone(),
             old: old.to_vec(),
             segment,
             next: base,
@@ -401,7 +427,7 @@ impl Cleaning {
         let last_with_batches = old.iter().rposition(|segment| segment.size > 0);
         for (index, segment) in old.iter().enumerate() {
             let mut batches = Batches::of(&self.view, segment);
-            while let Some(chunk) = batches.next_chunk(context).await? {
+            while let Some(chunk) = self.next_chunk(&mut batches, context).await? {
                 let is_last_chunk = Some(index) == last_with_batches && batches.is_at_end();
                 let mut filter = self.filter.take().expect("prepared");
                 let job = move || {
@@ -544,8 +570,6 @@ impl Batches {
         &mut self,
         context: &TaskContext<'_>,
     ) -> Result<Option<Vec<StoredBatch>>, CleanError> {
-        check_not_stopped(context)?;
-
         let mut chunk = Vec::new();
         let mut bytes = 0;
         while bytes < CHUNK {
@@ -585,13 +609,6 @@ fn in_format_v2(batch: StoredBatch) -> Result<Batch, CleanError> {
             .into_checked_v2(&Limits::default())
             .map_err(|error| damaged(offset, &error)),
     }
-}
-
-fn check_not_stopped(context: &TaskContext<'_>) -> Result<(), CleanError> {
-    if (context.is_stopped)() {
-        return Err(CleanError::Stopped("a stop was requested"));
-    }
-    Ok(())
 }
 
 fn damaged(offset: Offset, error: &BatchError) -> CleanError {

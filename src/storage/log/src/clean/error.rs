@@ -11,6 +11,9 @@ pub enum CleanError {
     /// The cleaning was stopped, or the log was truncated in the meantime.
     #[error("the cleaning was stopped: {0}")]
     Stopped(&'static str),
+    /// The log was deleted, set aside or replaced in the meantime.
+    #[error("the cleaning was stopped: its log is gone")]
+    LogGone,
     /// The disk has no space for the new files. The cleaning can be retried later.
     #[error("no space left for the cleaned segment")]
     NoSpace,

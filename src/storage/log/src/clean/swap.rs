@@ -22,6 +22,7 @@ use milena_types::Offset;
 use super::error::CleanError;
 use crate::Log;
 use crate::audit::LogStep;
+use crate::lifecycle::lease::PathLease;
 use crate::names::{SegmentFile, join, segment_file};
 use crate::segment::index::IndexFiles;
 use crate::segment::remove::remove_segment;
@@ -45,6 +46,7 @@ pub(super) const KINDS: [SegmentFile; 4] = [
 pub struct NewSegment {
     pub(super) disk: Arc<dyn Disk>,
     pub(super) dir: String,
+    pub(super) lease: PathLease,
     /// The segments that it replaces.
     pub(super) old: Vec<Arc<Segment>>,
     pub(super) segment: Segment,
@@ -72,10 +74,28 @@ impl NewSegment {
     }
 
     /// Writes the index files and the transaction index with `aborted`, and syncs everything.
-    pub(super) async fn seal(&mut self, aborted: &[AbortedTxn]) -> io::Result<()> {
+    pub(super) async fn seal(&mut self, aborted: &[AbortedTxn]) -> Result<(), CleanError> {
         self.segment.save_age().await;
         self.segment.growing_mut().finish();
         self.segment.has_holes |= self.next < self.segment.end;
+
+        let lease = self.lease.clone();
+        let held = lease.hold().await.ok_or(CleanError::LogGone)?;
+        let files = self
+            .write_indexes(aborted)
+            .await
+            .map_err(CleanError::of_write)?;
+        drop(held);
+
+        for result in self.disk.sync_many(&files).await {
+            result.map_err(CleanError::of_write)?;
+        }
+
+        Ok(())
+    }
+
+    /// Returns all files of the segment, for a sync.
+    async fn write_indexes(&mut self, aborted: &[AbortedTxn]) -> io::Result<Vec<Arc<dyn File>>> {
         let index =
             IndexFiles::write_as(&self.disk, &self.dir, self.segment.growing(), CLEANED).await?;
         let mut files: Vec<Arc<dyn File>> = vec![self.segment.file.clone()];
@@ -94,15 +114,16 @@ impl NewSegment {
             self.segment.aborted = Some(index);
         }
 
-        for result in self.disk.sync_many(&files).await {
-            result?;
-        }
-
-        Ok(())
+        Ok(files)
     }
 
     /// Removes the files of the new segment. The next opening of the log removes those that remain.
     pub async fn discard(&self) {
+        // If the log is gone, the files went with its directory.
+        let Some(_lease) = self.lease.hold().await else {
+            return;
+        };
+
         for kind in KINDS {
             if let Err(error) = self.disk.remove(&self.path(kind, CLEANED)).await
                 && error.kind() != io::ErrorKind::NotFound

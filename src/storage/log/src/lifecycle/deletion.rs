@@ -75,6 +75,7 @@ impl Log {
         );
 
         // Nothing may write to its files, or create any, once its name is gone.
+        self.lease.end().await;
         self.await_marker().await;
         if self.has_tail() {
             self.remove_tail().await?;
@@ -92,6 +93,8 @@ impl Log {
 
     /// As [`set_aside`], for an open log.
     pub async fn set_aside(mut self, unique: Uuid) -> Result<String, LogError> {
+        self.lease.end().await;
+
         // No replay of the journal will reach the log under its new name.
         self.leave_journal().await?;
 

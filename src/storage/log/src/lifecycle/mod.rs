@@ -3,3 +3,4 @@
 mod close;
 mod create;
 pub mod deletion;
+pub(crate) mod lease;

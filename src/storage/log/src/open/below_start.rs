@@ -7,6 +7,7 @@ use milena_types::Offset;
 
 use super::rebuild::Findings;
 use crate::open::Opener;
+use crate::producers::Producers;
 use crate::segment::remove::remove_segments;
 use crate::write::log_start::below_start;
 use crate::write::snapshots;
@@ -14,8 +15,8 @@ use crate::write::snapshots;
 impl Opener<'_> {
     /// Examines the segments at `bases` of a log whose durable start offset is `start`. Segments
     /// completely below it may remain after a crash or a disk error. They are read only if no
-    /// snapshot has their producers, and damage in them is ignored. Also returns the segments that
-    /// are not needed. `entries` are those of the log's directory.
+    /// synced snapshot has their producers, and damage in them is ignored. Also returns the segments
+    /// that are not needed. `entries` are those of the log's directory.
     pub async fn find_served(
         &self,
         entries: &[Entry],
@@ -30,7 +31,12 @@ impl Opener<'_> {
 
         // Reading a broken snapshot removes it, so the directory is listed again for each search.
         let producers = snapshots::at(self.disk, self.dir, served[0], self.now).await?;
-        if producers.is_none() {
+        if let Some(producers) = producers {
+            let is_synced = is_clean || served[0] < self.recovery_point;
+            if !is_synced {
+                Box::pin(self.restore_batches(below, served[0], producers)).await?;
+            }
+        } else {
             let entries = self.disk.list(self.dir).await?;
             let found = self.find(&entries, bases, is_clean).await?;
             let reached_served = found
@@ -54,6 +60,39 @@ impl Opener<'_> {
         let entries = self.disk.list(self.dir).await?;
         let found = self.find(&entries, served, is_clean).await?;
         Ok((found, below.to_vec()))
+    }
+
+    /// Completes the unsynced snapshot at `first`, which has `producers`, from the segments `below`
+    /// it. A power loss can keep a snapshot, and tear or lose its `.batches`. Nothing shows that the
+    /// file is missing, and once the segments are removed, a retry of any but a producer's last batch
+    /// would be refused.
+    ///
+    /// The segments only add to the snapshot. They may be the remains of an interrupted deletion, and
+    /// then know less than it does.
+    async fn restore_batches(
+        &self,
+        below: &[Offset],
+        first: Offset,
+        mut producers: Producers,
+    ) -> io::Result<()> {
+        let entries = self.disk.list(self.dir).await?;
+        let found = self.find(&entries, below, false).await?;
+        let reaches_snapshot = found.segments.last().is_some_and(|last| last.end == first);
+        if !reaches_snapshot || !producers.add_older_batches(&found.producers) {
+            return Ok(());
+        }
+
+        tracing::info!(
+            log = self.dir,
+            snapshot = %first,
+            "the older batches of the producers were read from segments below the log start"
+        );
+
+        // `remove_below` syncs the files. On a full disk, that removal is what frees space.
+        match snapshots::write(self.disk, self.dir, first, &producers).await {
+            Err(error) if !crate::is_no_space(&error) => Err(error),
+            _ => Ok(()),
+        }
     }
 
     /// Whether the leader epochs of a cleanly closed log begin below its start offset. Closing makes

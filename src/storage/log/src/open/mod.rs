@@ -377,6 +377,11 @@ impl Log {
             .first()
             .map_or(active.base, |first| first.base);
 
+        // A resume point has no epochs below the log start, and the checkpoint may be older than the
+        // point. Together they can give the wrong epoch to a deleted batch, which a reader passes on
+        // its way from an index entry, and would take for damage.
+        found.epochs.truncate_from_start(start.max(trusted.start));
+
         Ok(Some(LogView {
             readers: None,
             local_start: start,
@@ -637,6 +642,7 @@ impl Opener<'_> {
         Log {
             disk: self.disk.clone(),
             dir: self.dir.to_owned(),
+            lease: Default::default(),
             topic_id,
             config: self.config,
             writer: Writer::new(points.clone(), self.dir),

@@ -250,15 +250,19 @@ impl ProducerEntry {
         }
     }
 
-    /// Adds the older batches from the `.batches` file, if the last of them is the batch in the
-    /// snapshot.
-    pub(super) fn remember(&mut self, batches: VecDeque<BatchMetadata>) {
+    /// Takes over `batches` if they end with the last known batch, and reach further back. Returns
+    /// whether they do.
+    pub(super) fn remember(&mut self, batches: VecDeque<BatchMetadata>) -> bool {
         if let (Some(known), Some(last)) = (self.batches.back(), batches.back())
+            && batches.len() > self.batches.len()
             && known.last_sequence == last.last_sequence
             && known.last_offset == last.last_offset
         {
             self.batches = batches;
+            return true;
         }
+
+        false
     }
 
     /// See [`super::Producers::expire`].

@@ -100,6 +100,21 @@ impl Producers {
             Err("it is truncated")
         }
     }
+
+    /// Adds the older batches that `replayed`, the producers at the same offset, still know. Returns
+    /// whether there were any.
+    pub(crate) fn add_older_batches(&mut self, replayed: &Producers) -> bool {
+        let mut has_added = false;
+        for (id, other) in replayed.entries() {
+            if let Some(entry) = self.entries.get_mut(&id)
+                && entry.epoch() == other.epoch()
+            {
+                has_added |= entry.remember(other.batches().copied().collect());
+            }
+        }
+
+        has_added
+    }
 }
 
 fn decode_batch(rest: &mut Bytes) -> BatchMetadata {
