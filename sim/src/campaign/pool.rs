@@ -27,8 +27,6 @@ const MALLOC: [(&str, &str); 4] = [
     ("MALLOC_TRIM_THRESHOLD_", "536870912"),
     ("MALLOC_MMAP_THRESHOLD_", "268435456"),
 ];
-/// How many runs a worker does. Each leaves a few megabytes behind, and a later run would be blamed.
-const RUNS_MAX: u32 = 100;
 /// How much of a worker's standard error is kept, in bytes.
 const STDERR_MAX: u64 = 4_096;
 
@@ -48,7 +46,6 @@ struct Lane {
     answers: Receiver<String>,
     /// Returns the beginning of the worker's standard error once the worker has ended.
     stderr: thread::JoinHandle<String>,
-    runs: u32,
 }
 
 impl Pool {
@@ -182,13 +179,7 @@ fn run_in(
     match lane.answers.recv_timeout(patience) {
         Ok(line) => {
             let report = serde_json::from_str(&line)?;
-            lane.runs += 1;
-            if lane.runs < RUNS_MAX {
-                *slot = Some(lane);
-            } else {
-                lane.child.kill()?;
-                lane.child.wait()?;
-            }
+            *slot = Some(lane);
             Ok(report)
         }
         Err(RecvTimeoutError::Timeout) => {
@@ -292,7 +283,6 @@ impl Lane {
             requests,
             answers,
             stderr,
-            runs: 0,
         })
     }
 

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::task::Waker;
 use std::time::Duration;
 
@@ -77,6 +77,18 @@ impl World {
         running.iter().for_each(Node::resume);
     }
 
+    /// Calls `release` when the run has ended. It is for values that hold each other, and would keep
+    /// the whole world in memory.
+    pub fn at_end(&self, release: impl FnOnce() + Send + 'static) {
+        self.lock().at_end.push(Box::new(release));
+    }
+
+    /// A reference that can be upgraded until the memory of this world is freed.
+    pub fn downgrade(&self) -> Weak<dyn Send + Sync> {
+        let weak: Weak<_> = Arc::downgrade(&self.0);
+        weak
+    }
+
     /// Ends all processes without any further effect.
     pub(crate) fn end(&self) {
         let mut state = self.lock();
@@ -94,10 +106,12 @@ impl World {
         }
 
         let waiting = state.net.end();
+        let at_end = std::mem::take(&mut state.at_end);
         drop(state);
         destroy(tasks);
         drop(starts);
         drop(waiting);
+        at_end.into_iter().for_each(|release| release());
     }
 }
 

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use milena_broker::{CoordinatorStep, Leadership};
-use milena_types::{Offset, TopicIdPartition};
+use milena_broker::{CoordinatorStep, Leadership, LogDelay};
+use milena_types::{Offset, TopicIdPartition, TopicPartition};
 use milena_world::{Node, World};
 
 use super::model::{Kafka, Verdicts};
@@ -93,6 +93,8 @@ struct State {
     auditors: Vec<usize>,
     /// The topics that may lose acknowledged records.
     lossy_topics: BTreeSet<u16>,
+    /// The logs that `buggify!` sites have held up, and until when, since they were last taken.
+    delayed_logs: Vec<(TopicPartition, Duration)>,
     only: Option<String>,
     tick: u64,
 }
@@ -124,6 +126,7 @@ impl Judge {
             in_force: oracles.iter().map(|(rule, _)| rule.id).collect(),
             oracles,
             lossy_topics: lossy_topics.collect(),
+            delayed_logs: Vec::new(),
             only: only.map(str::to_owned),
             tick: 0,
         };
@@ -249,6 +252,11 @@ impl Judge {
         self.with(|state| state.model.committed_end(id))
     }
 
+    /// The logs that `buggify!` sites have held up since the last call, and when each delay ends.
+    pub(crate) fn take_delayed_logs(&self) -> Vec<(TopicPartition, Duration)> {
+        self.with(|state| std::mem::take(&mut state.delayed_logs))
+    }
+
     /// Takes an observation made on `node`.
     pub fn observe(&self, node: &Node, seen: &Observation) {
         if seen.is_traced() {
@@ -277,6 +285,10 @@ impl State {
         time: Duration,
         counts: &mut Counts,
     ) -> Option<(Rule, String)> {
+        if let Some((name, LogDelay(delay))) = audit.of::<TopicPartition, LogDelay>() {
+            self.delayed_logs.push((name.clone(), time + *delay));
+        }
+
         let mut verdicts = Verdicts::default();
         self.model.audit(audit, time, &mut verdicts);
         let mut first = self.count(verdicts, counts);

@@ -25,7 +25,7 @@ use std::time::Duration;
 
 use milena_sim_cluster::run::{options_of, rule_of};
 use milena_sim_sites::{Drill, Starter, Watch};
-use milena_world::{RunResult, run_with};
+use milena_world::{RunResult, World, run_with};
 
 use crate::lifetime;
 use crate::logs::keep_logs;
@@ -82,22 +82,7 @@ pub fn execute_until(mut plan: Plan, how: &How, end: Duration) -> Outcome {
         let plan = plan.clone();
         let how = how.clone();
         let counts = counts.clone();
-        run_with(options, move |world| async move {
-            // A log line costs its node memory, so it would change what a lifetime counts.
-            let level = how.log.filter(|_| !plan.is_lifetime());
-            let _kept = level.map(|level| keep_logs(&world, level));
-            let watch = watch_of_drill(how.clone(), counts.clone());
-            let starter = starter(how.clone(), counts.clone());
-            if let Some(drill) = Drill::of(&plan) {
-                return drill.run_judged(world, plan, watch, starter).await;
-            }
-
-            let judge = Judge::new(&world, &plan, how.only.as_deref(), &counts);
-            if plan.is_lifetime() {
-                return lifetime::run(&world, &plan, judge).await;
-            }
-            phases::run_phases(world, plan, judge, watch, starter).await;
-        })
+        run_with(options, move |world| drive(world, plan, how, counts))
     };
 
     let counts = counts
@@ -109,6 +94,24 @@ pub fn execute_until(mut plan: Plan, how: &How, end: Duration) -> Outcome {
         result,
         counts,
     }
+}
+
+/// The driver of the world in which `plan` runs.
+async fn drive(world: World, plan: Plan, how: How, counts: Arc<Mutex<Counts>>) {
+    // A log line costs its node memory, so it would change what a lifetime counts.
+    let level = how.log.filter(|_| !plan.is_lifetime());
+    let _kept = level.map(|level| keep_logs(&world, level));
+    let watch = watch_of_drill(how.clone(), counts.clone());
+    let starter = starter(how.clone(), counts.clone());
+    if let Some(drill) = Drill::of(&plan) {
+        return drill.run_judged(world, plan, watch, starter).await;
+    }
+
+    let judge = Judge::new(&world, &plan, how.only.as_deref(), &counts);
+    if plan.is_lifetime() {
+        return lifetime::run(&world, &plan, judge).await;
+    }
+    phases::run_phases(world, plan, judge, watch, starter).await;
 }
 
 /// Gives each further cluster of a run its own judge.
@@ -126,5 +129,40 @@ fn watch_of_drill(how: How, counts: Arc<Mutex<Counts>>) -> Watch {
             let mut counts = counts.lock().unwrap_or_else(PoisonError::into_inner);
             *counts.did.entry(what).or_default() += 1;
         }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const START: &str =
+        "milena-plan form=2\nworld seed=1 safety_ms=1000\ntopic\nproducer records=5";
+
+    /// Whether the world is freed after the run of a small plan with `line`.
+    fn is_freed_after(line: &str) -> bool {
+        let plan: Plan = format!("{START}\n{line}\n").parse().unwrap();
+        let result = run_with(options_of(&plan, false), move |world| async move {
+            let weak = world.downgrade();
+            drive(world, plan, How::default(), Arc::default()).await;
+            weak
+        });
+
+        assert!(result.failure.is_none(), "{:?}", result.failure);
+        result.value.unwrap().upgrade().is_none()
+    }
+
+    #[test]
+    fn a_world_with_a_share_group_is_freed() {
+        assert!(is_freed_after(
+            "act at_us=0 client=0 kind=queue backoff_ms=0 burst=5 cleanup=none isolation=uncommitted \
+             jobs=10 keys=3 letters=plain limit=2 lock_ms=2000 order=none partitions=1 \
+             pause_us=100000 queue=0 source=plain"
+        ));
+    }
+
+    #[test]
+    fn a_world_with_a_companion_is_freed() {
+        assert!(is_freed_after("service kind=registry instances=1"));
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_metadata::{Image, Partition};
-use milena_types::NodeId;
+use milena_types::{NodeId, internal_topics};
 
 use crate::cluster::Cluster;
 use crate::fault::impact::RETRANSMISSION;
@@ -178,6 +178,7 @@ pub(super) fn watch_outages(context: &RunContext) {
             let now = Sample::of(&watch.members);
             watch.note_changes(&before, &now);
             watch.note_state(&now);
+            watch.note_delayed_logs();
             watch.report_lone_leaders(&before, &now);
             before = now;
             watch.context.cluster.world.sleep(INTERVAL).await;
@@ -242,6 +243,21 @@ impl Watch {
                 failover
             };
             context.disrupt(Scope::All, span);
+        }
+    }
+
+    /// A log that a `buggify!` site holds up explains the waits for it, until the delay ends.
+    fn note_delayed_logs(&self) {
+        let context = &self.context;
+        let now = context.cluster.world.now();
+
+        for (name, until) in context.judge.take_delayed_logs() {
+            let span = until.saturating_sub(now);
+            if internal_topics::is_internal(name.topic.as_str()) {
+                context.disrupt(Scope::Coordinators, span);
+            } else if let Some(tp) = PlanPartition::named(&name) {
+                context.disrupt(Scope::Partition(tp), span);
+            }
         }
     }
 

@@ -277,6 +277,13 @@ async fn until_stopped(context: &RunContext) -> Result<(), String> {
     .await
 }
 
+/// Restarts `member`, as an operator does who has repaired its disk.
+async fn restart_with_repaired_disk(context: &RunContext, member: &Cluster) -> Result<(), String> {
+    member.stop(LAST_DOWN);
+    until_stopped(context).await?;
+    until_serving(context, "a node does not serve after its disk was repaired").await
+}
+
 /// Stops all separate controllers cleanly, and waits until they serve again.
 async fn restart_controllers(context: &RunContext, plan: &Plan) -> Result<(), String> {
     let mut stopped = Vec::new();
@@ -305,21 +312,30 @@ async fn check_all(
     let progress = &context.progress;
     until_serving(context, "not all nodes serve").await?;
 
+    let mut restart_later = Vec::new();
     for (node, member) in (0..).zip(cluster.nodes()) {
         let is_repaired = plan
             .faults_of_nodes()
             .any(|fault| fault.node() == node && fault.needs_restart());
 
-        if is_repaired && !cluster.away().contains(&node) {
-            // the operator has repaired the disk
-            member.stop(LAST_DOWN);
-            until_stopped(context).await?;
-            until_serving(context, "a node does not serve after its disk was repaired").await?;
+        if is_repaired && cluster.away().contains(&node) {
+            restart_later.push((node, member.node.incarnation(), member));
+        } else if is_repaired {
+            restart_with_repaired_disk(context, &member).await?;
         }
     }
 
     cluster.restart_repaired_instances();
     require_progress_without(context, plan).await?;
+
+    // A node that was without power has started by now. One that was frozen or cut off still runs the
+    // process that has seen its disk fail.
+    for (node, incarnation, member) in restart_later {
+        if member.node.incarnation() == incarnation && !cluster.away().contains(&node) {
+            restart_with_repaired_disk(context, &member).await?;
+        }
+    }
+
     until(context, "topics are not made", || {
         progress.topics_made() == plan.topics.len()
     })

@@ -56,6 +56,11 @@ impl Cluster {
             stop: Arc::new(Notify::new()),
         };
         self.member(|member| member.program = Some(program));
+
+        // The cluster holds the program, and most programs hold the cluster.
+        let instance = self.clone();
+        self.world
+            .at_end(move || drop(instance.member(|member| member.program.take())));
     }
 
     /// Restarts each instance whose disk had failed, as an operator does after repairing it.

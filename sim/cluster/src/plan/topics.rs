@@ -3,7 +3,7 @@
 use std::fmt;
 use std::ops::Range;
 
-use milena_types::{PartitionIndex, TopicName, internal_topics};
+use milena_types::{PartitionIndex, TopicName, TopicPartition, internal_topics};
 
 use super::Plan;
 
@@ -53,6 +53,14 @@ impl fmt::Display for PlanPartition {
 }
 
 impl PlanPartition {
+    /// The partition with this name, if its topic is one of the numbered ones, such as `t0`.
+    pub fn named(name: &TopicPartition) -> Option<PlanPartition> {
+        Some(PlanPartition {
+            topic: name.topic.as_str().strip_prefix('t')?.parse().ok()?,
+            partition: name.partition.get().try_into().ok()?,
+        })
+    }
+
     /// The topic's name.
     pub fn topic_name(self) -> String {
         Plan::topic_name(self.topic)

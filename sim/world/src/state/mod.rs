@@ -43,6 +43,8 @@ pub(crate) struct State {
     pub(crate) traces_failures: bool,
     /// The run has ended, and nothing changes its result any more.
     pub(crate) over: bool,
+    /// What runs when the world ends.
+    pub(crate) at_end: Vec<Box<dyn FnOnce() + Send>>,
     pub(crate) driver: Option<Waker>,
     pub(crate) next_task: u64,
     pub(crate) next_serial: u64,
@@ -79,6 +81,7 @@ impl State {
             failure: None,
             traces_failures: true,
             over: false,
+            at_end: Vec::new(),
             driver: None,
             next_task: 0,
             next_serial: 0,

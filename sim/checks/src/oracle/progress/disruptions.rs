@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use crate::observation::{Awaited, Stall};
+use crate::plan::PlanPartition;
 
 /// How long any wait may last without a fault: some round trips and syncs, a client's longest
 /// backoff, and a follower's.
@@ -21,6 +22,8 @@ pub(crate) enum Scope {
     All,
     /// Those of the clients on this machine.
     Machine(usize),
+    /// Those for this partition.
+    Partition(PlanPartition),
     /// Those that need a coordinator.
     Coordinators,
     /// Rebalances, and commits, which may wait for one.
@@ -48,6 +51,9 @@ impl Scope {
         match self {
             Scope::All => true,
             Scope::Machine(machine) => machine == wait.machine,
+            Scope::Partition(own) => {
+                matches!(wait.what, Awaited::Record(tp) | Awaited::StableOffset(tp, _) if tp == own)
+            }
             Scope::Coordinators => !matches!(wait.what, Awaited::Record(_)),
             Scope::Groups => matches!(wait.what, Awaited::Commit | Awaited::Rebalance(_)),
             Scope::Timeouts => matches!(wait.what, Awaited::StableOffset(..)),
@@ -192,6 +198,20 @@ mod tests {
             disruptions.prolong(Scope::Groups, seconds(died_at), seconds(3));
         }
         assert_eq!(measured(&disruptions, Awaited::Commit), (15, 2));
+    }
+
+    #[test]
+    fn a_delayed_log_explains_only_the_waits_for_its_partition() {
+        let mut disruptions = Disruptions::default();
+        disruptions.add(Scope::Partition(TP), seconds(10), seconds(3));
+
+        let other = PlanPartition {
+            partition: TP.partition + 1,
+            ..TP
+        };
+        assert_eq!(measured(&disruptions, Awaited::Record(TP)), (17, 2));
+        assert_eq!(measured(&disruptions, Awaited::Record(other)), (20, 2));
+        assert_eq!(measured(&disruptions, Awaited::Commit), (20, 2));
     }
 
     #[test]

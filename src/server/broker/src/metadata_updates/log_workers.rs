@@ -8,7 +8,7 @@ use std::time::Duration;
 use milena_config::TopicConfig;
 use milena_log::{LogFiles, Removal, copied};
 use milena_metadata::Partition as RegisteredPartition;
-use milena_probe::{always, buggify};
+use milena_probe::{always, audit, buggify};
 use milena_runtime::sync::mpsc;
 use milena_runtime::{Lane, Runtime, Shared, select};
 use milena_types::{Instant, TopicIdPartition, TopicPartition};
@@ -17,6 +17,7 @@ use crate::log_directories::log_directory::LogDirectory;
 use crate::log_queue::{LogQueue, LogTask, TaskKind};
 use crate::metadata_view::{MetadataView, TaskInput};
 use crate::partition::Partition;
+use crate::partition::audit::LogDelay;
 use crate::partition::condition::Completeness;
 use crate::placement::log_opening::{ListedLog, LogOpening, WantedLog};
 use crate::placement::log_placement::ReplicaMetadata;
@@ -79,8 +80,9 @@ impl LogWorkers {
             buggify!("metadata: a log takes long to create or delete")
         };
         if is_slow {
-            let delay = self.runtime.random_below(SIMULATED_DELAY_MS);
-            self.runtime.sleep(Duration::from_millis(delay)).await;
+            let delay = Duration::from_millis(self.runtime.random_below(SIMULATED_DELAY_MS));
+            audit!(&task.name, LogDelay(delay));
+            self.runtime.sleep(delay).await;
         }
 
         let opened = match &task.input {

@@ -1,5 +1,7 @@
 //! What a partition shows the simulator with `audit!`, beside its id. None of this runs in production.
 
+use std::time::Duration;
+
 use milena_batch::BatchHeader;
 use milena_log::producers::ProducerEntry;
 use milena_probe::audit;
@@ -28,6 +30,11 @@ pub enum PartitionStep {
     /// It has given that batch this offset, or has refused it.
     Answers(Result<Offset, ErrorCode>),
 }
+
+/// A `buggify!` site holds up the opening, creation or deletion of a log for this long. It is shown
+/// beside the name of the log.
+#[derive(Clone, Copy, Debug)]
+pub struct LogDelay(pub Duration);
 
 /// The state from which a replica answers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -6,13 +6,14 @@ use std::sync::Arc;
 
 use milena_config::TopicConfig;
 use milena_log::{Log, LogConfig, LogError, LogFiles, copied};
-use milena_probe::sometimes;
+use milena_probe::{audit, sometimes};
 use milena_runtime::{Runtime, io};
 use milena_types::{DirectoryId, Offset, TopicId, TopicIdPartition, TopicPartition};
 
 use crate::log_directories::LogDirectories;
 use crate::log_directories::log_directory::LogDirectory;
 use crate::partition::append::may_use_reserve;
+use crate::partition::audit::PartitionStep;
 use crate::partition::condition::Completeness;
 use crate::partition::settings::BrokerSettings;
 use crate::partition::{Partition, PartitionServices};
@@ -125,6 +126,12 @@ impl LogOpening {
                 return Hosted::Offline { can_retry };
             }
         };
+
+        // The topic has asked for its remote records to be deleted, so the log has opened without them.
+        let tiering = &wanted.settings.tiering;
+        if !tiering.is_enabled && tiering.deletes_on_disable {
+            audit!(&wanted.id, PartitionStep::Deletes(opened.log.local_start()));
+        }
 
         let mut partition = Partition::new(
             &self.runtime,

@@ -14,7 +14,7 @@ pub(crate) mod read;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use milena_metrics::Report;
 use milena_probe::sometimes;
@@ -66,8 +66,9 @@ pub(crate) struct Session {
 
 struct Registry {
     sessions: Sessions<ConnectionKey>,
-    /// The deliveries of each group. No inner map is empty.
-    deliveries: BTreeMap<Str, BTreeMap<TopicIdPartition, Arc<Delivery>>>,
+    /// The deliveries of each group. No inner map is empty. A delivery holds the [`Shares`], so it is
+    /// owned by its task, which removes it from here when it ends.
+    deliveries: BTreeMap<Str, BTreeMap<TopicIdPartition, Weak<Delivery>>>,
 }
 
 /// The name of a listener, and the number of a connection on it.
@@ -151,7 +152,9 @@ impl Shares {
 
             registry.sessions.close(&session.key);
             let deliveries = registry.deliveries.get(group_id).into_iter().flatten();
-            let deliveries = deliveries.map(|(_, delivery)| delivery.clone()).collect();
+            let deliveries = deliveries
+                .filter_map(|(_, delivery)| delivery.upgrade())
+                .collect();
             (deliveries, !registry.sessions.has_group(group_id))
         });
 
@@ -186,7 +189,13 @@ impl Shares {
         partition: TopicIdPartition,
     ) -> Option<Arc<Delivery>> {
         self.registry
-            .with(|registry| registry.deliveries.get(group_id)?.get(&partition).cloned())
+            .with(|registry| {
+                registry
+                    .deliveries
+                    .get(group_id)?
+                    .get(&partition)?
+                    .upgrade()
+            })
             .await
     }
 
@@ -204,15 +213,15 @@ impl Shares {
             .registry
             .with(|registry| {
                 let of_group = registry.deliveries.entry(group_id.clone()).or_default();
-                if let Some(known) = of_group.get(&partition.id)
+                if let Some(known) = of_group.get(&partition.id).and_then(Weak::upgrade)
                     && known.leader_epoch >= leader_epoch
                 {
-                    return (known.clone(), false);
+                    return (known, false);
                 }
 
                 // The task of a delivery from an earlier epoch notices that by itself.
                 let new = Delivery::new(self, group_id, partition, leader_epoch);
-                of_group.insert(partition.id, new.clone());
+                of_group.insert(partition.id, Arc::downgrade(&new));
                 (new, true)
             })
             .await;
@@ -227,7 +236,7 @@ impl Shares {
     pub(crate) fn report_metrics(&self, report: &mut Report) {
         let (slots, partitions, deliveries) = self.registry.with_now(|registry| {
             let deliveries = registry.deliveries.values().flat_map(BTreeMap::values);
-            let deliveries: Vec<Arc<Delivery>> = deliveries.cloned().collect();
+            let deliveries: Vec<Arc<Delivery>> = deliveries.filter_map(Weak::upgrade).collect();
             let sessions = &registry.sessions;
             let slots = sessions.slots_in_use();
             (slots, sessions.partition_count(), deliveries)
@@ -254,7 +263,7 @@ impl Shares {
 
             let partition = delivery.partition.id;
             let known = group.get().get(&partition);
-            if known.is_some_and(|known| Arc::ptr_eq(known, delivery)) {
+            if known.is_some_and(|known| known.as_ptr() == Arc::as_ptr(delivery)) {
                 group.get_mut().remove(&partition);
             }
             if group.get().is_empty() {
