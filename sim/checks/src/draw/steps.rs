@@ -13,6 +13,8 @@ use crate::workload::operation::steps::{self, StepsArgs};
 const OF_SUBJECT: Ratio = Ratio::new(1, 2);
 /// How many of the other seeds have them too, unless they use coordinators already.
 const OF_OTHERS: Ratio = Ratio::new(1, 4);
+/// How many of those have several slow cleaners.
+const SLOW_CLEANERS: Ratio = Ratio::new(1, 2);
 
 /// What the seed draws instead of `subject`, if it is such a one. It keeps the faults of its focus.
 pub(super) fn instead_of(subject: &Subject, seed: u64, focus: Focus) -> Option<Subject> {
@@ -36,6 +38,24 @@ pub(super) fn add_steps(plan: &mut Plan) {
     let is_such = Stream::new(plan.seed, Salt::Workload, "steps too").chance(OF_OTHERS);
     if is_such && is_possible(plan) && !plan.uses_coordinators() {
         add_clients(plan, steps::Subject::Logs);
+        add_slow_cleaners(plan);
+    }
+}
+
+/// The clients delete a compacted topic and create it again. Only a slow cleaning lasts from one to
+/// the other, and only a second thread can clean the new topic meanwhile.
+fn add_slow_cleaners(plan: &mut Plan) {
+    if !Stream::new(plan.seed, Salt::Config, "slow cleaners").chance(SLOW_CLEANERS) {
+        return;
+    }
+
+    // Seeds about storage have chosen their threads, together with the memory for them.
+    let threads = Args::new().with("log.cleaner.threads", 2);
+    for knobs in &mut plan.knobs {
+        add_missing(knobs, &threads);
+        *knobs = std::mem::take(knobs)
+            .with("log.cleaner.backoff.ms", 100)
+            .with("log.cleaner.io.max.bytes.per.second", 2_000);
     }
 }
 
