@@ -1,15 +1,21 @@
 //! Shrinking: reduces a failing plan while it fails in the same way, with the same rule and
 //! fingerprint. It depends on the plan and the order of candidates only, not on which run ends
-//! first, so that the number of workers does not change the result.
+//! first, so that the number of workers does not change the result, unless the time runs out.
 
+use std::cell::Cell;
 use std::io;
 use std::time::{Duration, Instant};
 
-pub use milena_sim_cluster::shrink::Step;
 use milena_sim_cluster::shrink::{Failing, Reproducer, reduce};
+pub use milena_sim_cluster::shrink::{Size, Step};
 
 use crate::campaign::{Broken, Pool, Report, Request};
 use crate::plan::Plan;
+
+/// A smaller plan is given up when it has run half as long again as the smallest one took to fail,
+/// and this much more. The final checks wait for timeouts, so their failures vary more.
+const MARGIN_OF_FAULTS: Duration = Duration::from_secs(4);
+const MARGIN_OF_FINAL_CHECKS: Duration = Duration::from_secs(30);
 
 /// Runs plans.
 pub trait Runner {
@@ -20,6 +26,18 @@ pub trait Runner {
         work: Vec<Request>,
         wanted: &dyn Fn(&Report) -> bool,
     ) -> io::Result<Option<(usize, Report)>>;
+
+    /// As [`Runner::first`], but it may give a run up at the virtual time `end`, and may start none
+    /// after `deadline`.
+    fn first_within(
+        &mut self,
+        work: Vec<Request>,
+        wanted: &dyn Fn(&Report) -> bool,
+        _end: Option<Duration>,
+        _deadline: Option<Instant>,
+    ) -> io::Result<Option<(usize, Report)>> {
+        self.first(work, wanted)
+    }
 }
 
 impl Runner for Pool {
@@ -30,6 +48,24 @@ impl Runner for Pool {
     ) -> io::Result<Option<(usize, Report)>> {
         Pool::first(self, work.into_iter(), wanted)
     }
+
+    fn first_within(
+        &mut self,
+        work: Vec<Request>,
+        wanted: &dyn Fn(&Report) -> bool,
+        end: Option<Duration>,
+        deadline: Option<Instant>,
+    ) -> io::Result<Option<(usize, Report)>> {
+        let in_time = work.into_iter().take_while(|_| is_before(deadline));
+        self.end = end;
+        let first = Pool::first(self, in_time, wanted);
+        self.end = None;
+        first
+    }
+}
+
+fn is_before(deadline: Option<Instant>) -> bool {
+    deadline.is_none_or(|deadline| Instant::now() < deadline)
 }
 
 /// The limits of shrinking.
@@ -54,6 +90,16 @@ impl Limits {
     }
 }
 
+/// What else may be asked of shrinking.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Options {
+    /// No run starts after this much real time.
+    pub time: Option<Duration>,
+    /// Any failure of the same rule counts, whatever its message says.
+    pub any_message: bool,
+}
+
 /// The result of shrinking.
 #[derive(Clone, Debug)]
 pub struct Shrunk {
@@ -76,6 +122,18 @@ pub fn shrink(
     plan: &Plan,
     like: Option<&Broken>,
     limits: &Limits,
+    on_step: impl FnMut(&Step<'_>),
+) -> io::Result<Option<Shrunk>> {
+    shrink_with(runner, plan, like, limits, &Options::default(), on_step)
+}
+
+/// As [`shrink`], with `options`.
+pub fn shrink_with(
+    runner: &mut dyn Runner,
+    plan: &Plan,
+    like: Option<&Broken>,
+    limits: &Limits,
+    options: &Options,
     mut on_step: impl FnMut(&Step<'_>),
 ) -> io::Result<Option<Shrunk>> {
     let begun = Instant::now();
@@ -97,14 +155,19 @@ pub fn shrink(
         runner,
         limits,
         broken,
+        any_message: options.any_message,
+        deadline: options.time.and_then(|time| begun.checked_add(time)),
         report,
+        safety: plan.safety(),
+        runs: Cell::new(1),
     };
     let reduced = reduce(&mut reproducer, plan, fails_at, limits.runs, &mut on_step)?;
 
     Ok(Some(Shrunk {
         plan: reduced.plan,
         report: reproducer.report,
-        runs: reduced.runs,
+        // The last plans that the search asked for may not have run.
+        runs: reduced.runs.min(reproducer.runs.get()),
         elapsed: begun.elapsed(),
         finished: reduced.finished,
     }))
@@ -115,21 +178,53 @@ struct SameFailure<'a> {
     runner: &'a mut dyn Runner,
     limits: &'a Limits,
     broken: Broken,
-    /// The report of the smallest plan so far.
+    any_message: bool,
+    deadline: Option<Instant>,
+    /// The report of the smallest plan so far, and how long that plan has faults.
     report: Report,
+    safety: Duration,
+    /// How many runs have ended.
+    runs: Cell<u64>,
+}
+
+impl SameFailure<'_> {
+    /// The virtual time at which a smaller plan is given up; `None` if the failure has no time.
+    fn end(&self) -> Option<Duration> {
+        let fails_at = failure_time(&self.report);
+        let margin = if fails_at < self.safety {
+            MARGIN_OF_FAULTS
+        } else {
+            MARGIN_OF_FINAL_CHECKS
+        };
+        (!fails_at.is_zero()).then(|| fails_at + fails_at / 2 + margin)
+    }
 }
 
 impl Reproducer for SameFailure<'_> {
     fn first_failing(&mut self, plans: &[&Plan]) -> io::Result<Option<Failing>> {
         let requests = plans.iter().map(|plan| self.limits.request(plan)).collect();
-        let is_same = |report: &Report| report.is_like(&self.broken);
-        let Some((index, report)) = self.runner.first(requests, &is_same)? else {
+        let end = self.end();
+        let is_same = |report: &Report| {
+            self.runs.set(self.runs.get() + 1);
+            let rule = report.broken.as_ref().map(|broken| &broken.rule);
+            report.is_like(&self.broken) || (self.any_message && rule == Some(&self.broken.rule))
+        };
+
+        let found = self
+            .runner
+            .first_within(requests, &is_same, end, self.deadline)?;
+        let Some((index, report)) = found else {
             return Ok(None);
         };
 
         let at = failure_time(&report);
         self.report = report;
+        self.safety = plans[index].safety();
         Ok(Some(Failing { index, at }))
+    }
+
+    fn has_time(&self) -> bool {
+        is_before(self.deadline)
     }
 }
 

@@ -11,6 +11,7 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
+use super::worker::Order;
 use super::{Report, Request};
 
 /// After this much real time a run is considered hung. Runs that loop are ended earlier by their
@@ -35,6 +36,8 @@ pub struct Pool {
     program: PathBuf,
     /// The time limit of a run, in real time.
     patience: Duration,
+    /// The virtual time at which runs are given up, if any.
+    pub(crate) end: Option<Duration>,
     /// One slot for each job. It is empty until its worker is needed, and after that has died.
     lanes: Vec<Option<Lane>>,
 }
@@ -60,6 +63,7 @@ impl Pool {
         Pool {
             program: program.to_owned(),
             patience: TIMEOUT,
+            end: None,
             lanes,
         }
     }
@@ -89,6 +93,7 @@ impl Pool {
         let (sender, receiver) = mpsc::sync_channel(self.lanes.len());
         let program = &self.program;
         let patience = self.patience;
+        let end = self.end;
 
         thread::scope(|scope| {
             for lane in &mut self.lanes {
@@ -102,7 +107,7 @@ impl Pool {
                             return;
                         };
 
-                        let answer = run_in(lane, program, patience, &request);
+                        let answer = run_in(lane, program, patience, &Order { request, end });
                         if sender.send((number, answer)).is_err() {
                             return;
                         }
@@ -167,15 +172,16 @@ fn run_in(
     slot: &mut Option<Lane>,
     program: &Path,
     patience: Duration,
-    request: &Request,
+    order: &Order,
 ) -> io::Result<Report> {
+    let request = &order.request;
     let mut lane = match slot.take() {
         Some(lane) => lane,
         None => Lane::start(Command::new(program))?,
     };
 
     // a worker that is gone does not answer either
-    let _ = writeln!(lane.requests, "{}", serde_json::to_string(request)?);
+    let _ = writeln!(lane.requests, "{}", serde_json::to_string(order)?);
     match lane.answers.recv_timeout(patience) {
         Ok(line) => {
             let report = serde_json::from_str(&line)?;

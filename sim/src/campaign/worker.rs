@@ -2,14 +2,25 @@
 //! ends. A run that hangs, uses all memory or aborts affects only its own process.
 
 use std::io::{self, BufRead, Write};
+use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use serde::{Deserialize, Serialize};
 
 use super::{Report, Request};
-use crate::run::{How, execute};
+use crate::run::{How, execute_until};
 
 /// The address space of a worker in bytes. A run that needs more has failed.
 const MEMORY_MAX: u64 = 4 << 30;
+
+/// One line of a worker's input.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Order {
+    #[serde(flatten)]
+    pub(super) request: Request,
+    /// The virtual time at which the run is given up, if any.
+    pub(super) end: Option<Duration>,
+}
 
 /// Serves requests on standard input until it ends.
 pub fn serve() -> io::Result<()> {
@@ -24,9 +35,9 @@ pub fn serve() -> io::Result<()> {
     }
 
     for line in io::stdin().lock().lines() {
-        let request: Request = serde_json::from_str(&line?)?;
+        let order: Order = serde_json::from_str(&line?)?;
         let mut out = io::stdout().lock();
-        serde_json::to_writer(&mut out, &answer(&request))?;
+        serde_json::to_writer(&mut out, &answer_until(&order.request, order.end))?;
         writeln!(out)?;
         out.flush()?;
     }
@@ -36,6 +47,11 @@ pub fn serve() -> io::Result<()> {
 
 /// Runs a request in this process.
 pub fn answer(request: &Request) -> Report {
+    answer_until(request, None)
+}
+
+fn answer_until(request: &Request, end: Option<Duration>) -> Report {
+    let end = end.unwrap_or(Duration::MAX);
     let plan = match request.to_plan() {
         Ok(plan) => plan,
         Err(problem) => return Report::of_dead(request, "plan", problem),
@@ -45,10 +61,10 @@ pub fn answer(request: &Request) -> Report {
         ..How::default()
     };
 
-    let outcome = execute(plan, &how);
+    let outcome = execute_until(plan, &how, end);
     let mut is_equal = true;
     if request.twice {
-        let again = execute(outcome.plan.clone(), &how);
+        let again = execute_until(outcome.plan.clone(), &how, end);
         is_equal = again.result == outcome.result && again.counts == outcome.counts;
     }
 

@@ -16,16 +16,24 @@ pub(super) struct ProgressBar {
 impl ProgressBar {
     /// A bar for `count` things called `what`. It is hidden if `quiet` or without a terminal.
     pub(super) fn new(count: u64, what: &str, quiet: bool) -> ProgressBar {
+        let template =
+            format!("{{bar:30}} {{pos}}/{{len}} {what}, {{per_sec}}, {{eta}} left  {{msg}}");
+        ProgressBar::with_template(count, &template, quiet)
+    }
+
+    /// A bar for work that takes at most `seconds`.
+    pub(super) fn of_seconds(seconds: u64, quiet: bool) -> ProgressBar {
+        ProgressBar::with_template(seconds, "{bar:30} {pos}/{len} s  {msg}", quiet)
+    }
+
+    fn with_template(count: u64, template: &str, quiet: bool) -> ProgressBar {
         let bar = indicatif::ProgressBar::new(count);
         if quiet || !stderr().is_terminal() {
             bar.set_draw_target(ProgressDrawTarget::hidden());
         }
 
-        let template =
-            format!("{{bar:30}} {{pos}}/{{len}} {what}, {{per_sec}}, {{eta}} left  {{msg}}");
-
         // the template is a constant: if it is wrong, the default bar stays
-        if let Ok(style) = ProgressStyle::with_template(&template) {
+        if let Ok(style) = ProgressStyle::with_template(template) {
             bar.set_style(style);
         }
 

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
@@ -12,7 +13,7 @@ use super::output::ProgressBar;
 use super::{Problem, commit, jobs};
 use crate::campaign::{DOUBLE_RUN, Pool};
 use crate::plan_file::SavedPlan;
-use crate::shrink::{Limits, Shrunk, shrink as shrink_plan};
+use crate::shrink::{Limits, Options, Shrunk, Size, shrink_with};
 
 /// Make a failing plan small
 #[derive(Args)]
@@ -20,7 +21,7 @@ use crate::shrink::{Limits, Shrunk, shrink as shrink_plan};
 Examples:
   cargo sim shrink target/sim/failures/panic-42.plan            writes panic-42.shrunk.plan \
 beside it
-  cargo sim shrink x.plan --to scenarios/found/what-it-was.plan --runs 500
+  cargo sim shrink x.plan --to scenarios/found/what-it-was.plan --seconds 600
   cargo sim shrink --seed 42 --focus groups                     writes seed-42.shrunk.plan")]
 pub(super) struct Shrink {
     /// A plan that fails, or the number of a seed.
@@ -37,6 +38,12 @@ pub(super) struct Shrink {
     /// Stop after this many runs.
     #[arg(long, default_value_t = 3_000)]
     runs: u64,
+    /// Start no run after this many seconds.
+    #[arg(long, default_value_t = 120)]
+    seconds: u64,
+    /// Accept any failure of the same rule, even with another message.
+    #[arg(long)]
+    any_message: bool,
     /// Check this rule only.
     #[arg(long, value_name = "ORACLE")]
     only: Option<String>,
@@ -65,7 +72,7 @@ pub(super) fn shrink(shrink: &Shrink) -> Result<bool, Problem> {
     };
 
     let mut pool = Pool::new(jobs(shrink.jobs))?;
-    let progress = ProgressBar::new(shrink.runs, "runs at most", shrink.json);
+    let progress = ProgressBar::of_seconds(shrink.seconds, shrink.json);
     let twice = kept
         .broke
         .as_ref()
@@ -76,9 +83,24 @@ pub(super) fn shrink(shrink: &Shrink) -> Result<bool, Problem> {
         twice,
     };
 
-    let shrunk = shrink_plan(&mut pool, &kept.plan, None, &limits, |step| {
-        let lines = lines(&step.plan.to_string());
-        progress.at(step.runs, format!("{lines} lines; {}", step.name));
+    let options = Options {
+        time: Some(Duration::from_secs(shrink.seconds)),
+        any_message: shrink.any_message,
+    };
+
+    let mut shown = Size::of(&kept.plan);
+    progress.note(format!(
+        "shrinking {shown}, for at most {} s",
+        shrink.seconds
+    ));
+    let shrunk = shrink_with(&mut pool, &kept.plan, None, &limits, &options, |step| {
+        let size = Size::of(step.plan);
+        let seconds = progress.elapsed().as_secs();
+        progress.at(seconds, format!("run {}: {}", step.runs, step.name));
+        if size != shown {
+            shown = size;
+            progress.note(format!("{seconds:>4} s, run {:>4}: {size}", step.runs));
+        }
     })?;
     progress.clear();
 
@@ -91,7 +113,10 @@ pub(super) fn shrink(shrink: &Shrink) -> Result<bool, Problem> {
         .to
         .clone()
         .unwrap_or_else(|| path.with_extension("shrunk.plan"));
-    let origin = format!("{file}, {} lines", lines(&kept.to_string()));
+
+    // The file may be passed on, so it does not name a folder of this machine.
+    let name = path.file_name().unwrap_or_default().display();
+    let origin = format!("{name}, which has {}", Size::of(&kept.plan));
     let text = shrunk_file(&shrunk, &origin)?;
     fs::write(&to, &text).map_err(|error| format!("{}: {error}", to.display()))?;
     print_result(shrink, &kept, &shrunk, &text, &to);
@@ -128,8 +153,8 @@ pub(super) fn shrunk_file(shrunk: &Shrunk, from: &str) -> Result<String, Problem
 }
 
 fn print_result(shrink: &Shrink, kept: &SavedPlan, shrunk: &Shrunk, text: &str, to: &Path) {
-    let before = lines(&kept.to_string());
-    let after = lines(text);
+    let before = Size::of(&kept.plan);
+    let after = Size::of(&shrunk.plan);
     let broken = shrunk.report.broken.as_ref();
     let now = broken.map_or("", |broken| broken.fingerprint.as_str());
 
@@ -137,8 +162,12 @@ fn print_result(shrink: &Shrink, kept: &SavedPlan, shrunk: &Shrunk, text: &str, 
         let summary = json!({
             "rule": broken.map(|broken| &broken.rule),
             "fingerprint": now,
-            "before": before,
-            "after": after,
+            "before": lines(&kept.plan.to_string()),
+            "after": lines(&shrunk.plan.to_string()),
+            "faults_before": before.faults,
+            "faults_after": after.faults,
+            "operations_before": before.operations,
+            "operations_after": after.operations,
             "runs": shrunk.runs,
             "seconds": shrunk.elapsed.as_secs_f64(),
             "finished": shrunk.finished,
@@ -151,6 +180,7 @@ fn print_result(shrink: &Shrink, kept: &SavedPlan, shrunk: &Shrunk, text: &str, 
     print!("{text}");
     if let Some(broke) = &kept.broke
         && broke.fingerprint != now
+        && !shrink.any_message
     {
         let rule = &broke.rule;
         let was = &broke.fingerprint;
@@ -162,11 +192,13 @@ fn print_result(shrink: &Shrink, kept: &SavedPlan, shrunk: &Shrunk, text: &str, 
 
     let rest = if shrunk.finished {
         ""
-    } else {
+    } else if shrunk.runs >= shrink.runs {
         "; the limit of runs was reached before everything was tried"
+    } else {
+        "; the time was up before everything was tried, so shrink the result again to go on"
     };
     say!(
-        "{before} lines to {after}, {} runs, {:.1} s{rest}",
+        "from {before} to {after}, in {} runs, {:.1} s{rest}",
         shrunk.runs,
         shrunk.elapsed.as_secs_f64()
     );

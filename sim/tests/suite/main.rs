@@ -23,6 +23,7 @@ mod scrub;
 mod security;
 mod serve;
 mod serve_rules;
+mod shrink;
 #[cfg(feature = "streams")]
 mod streams;
 mod support;

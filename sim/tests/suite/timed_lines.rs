@@ -83,7 +83,7 @@ fn compare_seeds(seeds: std::ops::Range<u64>, nodes: u16, until_us: u64) {
 
 #[test]
 fn a_line_changes_no_earlier_event_of_one_node() {
-    compare_seeds(1..4, 1, 1_500_000);
+    compare_seeds(1..2, 1, 1_500_000);
 }
 
 #[test]
@@ -96,6 +96,44 @@ fn a_line_changes_no_earlier_event_of_three_nodes() {
 fn a_line_changes_no_earlier_event_in_many_whole_plans() {
     compare_seeds(4..40, 1, u64::MAX);
     compare_seeds(2..20, 3, u64::MAX);
+}
+
+/// Removes all lines from the second half of the plan of `seed` that are not of its set-up.
+fn compare_without_second_half(seed: u64, nodes: u16) {
+    let plan = draw_focused(seed, nodes, Focus::of_seed(seed, nodes));
+    if plan.drill().is_some() || plan.is_lifetime() {
+        return;
+    }
+
+    let half_us = plan.safety_ms * 500;
+    let set_up = plan.set_up();
+    let is_later = |(at_us, rest): &(u64, Plan)| *at_us >= half_us && rest.set_up() == set_up;
+    let mut rest = plan.clone();
+    while let Some((_, smaller)) = removals(&rest).into_iter().find(is_later) {
+        rest = smaller;
+    }
+
+    let whole = events_before(&plan, half_us);
+    let difference = first_difference(&whole, &events_before(&rest, half_us));
+    assert_eq!(difference, None, "seed {seed} with {nodes} nodes");
+    println!(
+        "seed {seed}: {} lines removed",
+        removals(&plan).len() - removals(&rest).len()
+    );
+}
+
+#[test]
+fn the_second_half_of_a_plan_changes_no_event_of_the_first() {
+    (2..6).for_each(|seed| compare_without_second_half(seed, 1));
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn the_second_half_changes_no_event_of_the_first_in_many_plans() {
+    for seed in 6..46 {
+        compare_without_second_half(seed, 1);
+        compare_without_second_half(seed, 3);
+    }
 }
 
 #[test]

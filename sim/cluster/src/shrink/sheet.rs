@@ -2,10 +2,13 @@
 //! missing argument has its default value, so fewer lines and arguments are a simpler plan. The
 //! result may not be a valid plan.
 
-use std::fmt::Write;
+use std::fmt::{Display, Write};
 
+use super::size::{count_keys, operations_of};
+use crate::plan::act::STEPS;
 use crate::plan::companions::service_of;
-use crate::plan::{Args, Machine, Plan, ServiceKind, read_line};
+use crate::plan::steps::{ONLY, Selection};
+use crate::plan::{Args, Machine, Plan, Producer, ServiceKind, read_line};
 
 /// A line.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -15,9 +18,72 @@ pub(super) struct Line {
 }
 
 impl Line {
-    /// The argument `key`; 0 if it is missing.
+    /// The argument `key`. If it is missing, that is 0, or the default of a producer.
     pub(super) fn number(&self, key: &str) -> u64 {
-        self.args.get(key).unwrap_or(0)
+        let default = match (self.word.as_str(), key) {
+            ("producer", "records") => Producer::default().records,
+            ("producer", "pause_us") => Producer::default().pause_us,
+            _ => 0,
+        };
+        self.args.get(key).unwrap_or(default)
+    }
+
+    pub(super) fn set(&mut self, key: &str, value: impl Display) {
+        self.args = std::mem::take(&mut self.args).with(key, value);
+    }
+
+    /// The kind of a fault or an act; empty for other lines.
+    pub(super) fn kind(&self) -> String {
+        match self.word.as_str() {
+            "fault" | "act" => self.args.get("kind").unwrap_or_default(),
+            _ => String::new(),
+        }
+    }
+
+    /// The arguments that say how often a client does something.
+    pub(super) fn count_keys(&self) -> Vec<&'static str> {
+        match self.word.as_str() {
+            "producer" => vec!["records"],
+            "act" => count_keys(&self.kind()).collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// How many operations it stands for, at least one.
+    pub(super) fn operations(&self) -> u64 {
+        match self.word.as_str() {
+            "producer" => self.number("records").max(1),
+            "act" => operations_of(&self.kind(), &self.args),
+            _ => 1,
+        }
+    }
+
+    /// The numbers of the steps that it performs, if it is an act `steps`.
+    pub(super) fn steps(&self) -> Vec<u32> {
+        match Selection::of(&self.args) {
+            Ok(selection) if self.kind() == STEPS => selection.numbers().collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Lets an act `steps` perform only the steps with these `numbers`.
+    pub(super) fn keep_steps(&mut self, numbers: &[u32]) {
+        let count = numbers.last().map_or(0, |last| last + 1);
+        self.set("count", count);
+        if numbers.len() == count as usize {
+            self.args = std::mem::take(&mut self.args).without(ONLY);
+        } else {
+            self.set(ONLY, Selection::from_iter(numbers.iter().copied()));
+        }
+    }
+
+    /// Lowers the count `key` to `percent` of its value, but not to 0.
+    pub(super) fn lower_count(&mut self, key: &str, percent: u64) {
+        let count = self.number(key);
+        self.set(key, (count.saturating_mul(percent) / 100).max(count.min(1)));
+        if self.args.has(ONLY) {
+            self.keep_steps(&self.steps());
+        }
     }
 }
 
@@ -78,8 +144,32 @@ impl Sheet {
     /// Sets `key` of line `index` to `value`.
     pub(super) fn with_value(&self, index: usize, key: &str, value: i64) -> Sheet {
         let mut sheet = self.clone();
-        let line = &mut sheet.0[index];
-        line.args = std::mem::take(&mut line.args).with(key, value);
+        sheet.0[index].set(key, value);
+        sheet
+    }
+
+    /// Moves each fault and act to the time that `new_us` gives for its old one. The time for faults,
+    /// which has ended at `safety_us`, moves likewise.
+    pub(super) fn retimed(&self, safety_us: u64, new_us: impl Fn(u64) -> u64) -> Sheet {
+        let mut sheet = self.clone();
+        for line in &mut sheet.0 {
+            match line.word.as_str() {
+                "fault" | "act" => line.set("at_us", new_us(line.number("at_us"))),
+                "world" => line.set("safety_ms", new_us(safety_us).div_ceil(1_000)),
+                _ => {}
+            }
+        }
+        sheet
+    }
+
+    /// Lowers all counts to `percent` of their values.
+    pub(super) fn with_lower_counts(&self, percent: u64) -> Sheet {
+        let mut sheet = self.clone();
+        for line in &mut sheet.0 {
+            for key in line.count_keys() {
+                line.lower_count(key, percent);
+            }
+        }
         sheet
     }
 

@@ -1,36 +1,46 @@
-//! The steps of shrinking in their order: what happens after the failure, fault families, faults,
-//! clients and their operations, partitions, settings, and simpler numbers.
+//! The steps of shrinking in their order. Those come first that are likely to work, and that make
+//! all later runs cheaper.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::io;
 
 use super::search::Search;
 use super::sheet::{Line, Sheet};
-use crate::fault::FAMILIES;
+use crate::plan::steps::ONLY;
+use crate::plan::{Machine, Plan};
 
-/// A way to make plans smaller.
-type Step = fn(&mut Search<'_>) -> io::Result<()>;
+/// Ways to make plans smaller, each with its name.
+pub(super) type Steps = &'static [(&'static str, fn(&mut Search<'_>) -> io::Result<()>)];
 
-/// All steps.
-pub(super) const STEPS: [(&str, Step); 9] = [
-    ("what comes after the failure", after),
-    ("families of faults", families),
-    ("faults", faults),
-    ("producers and readers", clients),
-    ("topics and machines", shape),
-    ("lines of knobs", knob_lines),
-    ("settings", settings),
-    ("small numbers", small),
-    ("round numbers", round),
+/// The steps that remove faults and operations.
+pub(super) const CONTENTS: Steps = &[
+    ("what follows the failure", after),
+    ("machines, and all faults", large_parts),
+    ("kinds of faults and acts", kinds),
+    ("what follows the failure", after),
+    ("time", time),
+    ("faults and clients", lines),
+    ("what follows the failure", after),
+    ("counts", counts),
+    ("single steps", single_steps),
+    ("topics", topics),
 ];
+/// The steps that put settings back to their defaults.
+pub(super) const SETTINGS: Steps = &[("lines of knobs", knob_lines), ("settings", settings)];
+/// The steps that make a plan easier to read.
+pub(super) const NUMBERS: Steps = &[("small numbers", small), ("round numbers", round)];
 
-/// With how many seeds a candidate with a removed part is tried.
-const SEEDS: u64 = 4;
-/// With how many seeds a candidate with another number is tried.
-const SEEDS_NUMBER: u64 = 2;
+/// How long a candidate is tried: the failures to expect, if it has all that is needed.
+const BRIEFLY: f64 = 0.5;
+const THOROUGHLY: f64 = 1.0;
+/// The lines of faults and of clients.
+const CONTENT_WORDS: [&str; 4] = ["fault", "act", "producer", "reader"];
+/// With more such lines than this, whole kinds are cut first.
+const FEW_LINES: usize = 8;
+/// Into how many groups the steps of a line are divided, at first and at most.
+const STEP_GROUPS: [usize; 3] = [4, 12, 36];
 /// Arguments that are an amount or a duration: less is simpler.
-const AMOUNTS: [&str; 13] = [
-    "records",
+const AMOUNTS: [&str; 12] = [
     "instances",
     "safety_ms",
     "partitions",
@@ -45,77 +55,280 @@ const AMOUNTS: [&str; 13] = [
     "latency_us",
 ];
 
-/// Removes everything after the failure and shortens the run.
+/// Removes the lines after the failure, and ends the faults soon after it.
 fn after(search: &mut Search<'_>) -> io::Result<()> {
     let sheet = search.sheet();
     let at_us = search.fails_at_us();
-    let later: Vec<usize> = sheet
-        .lines_of(&["fault", "act"])
-        .into_iter()
-        .filter(|index| sheet.0[*index].number("at_us") > at_us)
-        .collect();
-    let fewer = sheet.without_lines(&later);
+    let safety_us = search.best.safety_ms * 1_000;
+    if at_us == 0 || at_us >= safety_us {
+        return Ok(());
+    }
 
-    let mut candidates = Vec::new();
-    if at_us / 1_000 < search.best.safety_ms {
-        let until_ms = i64::try_from(at_us / 1_000 + 1).unwrap_or(i64::MAX);
-        for index in fewer.lines_of(&["world"]) {
-            candidates.push(fewer.with_value(index, "safety_ms", until_ms));
+    let mut later = sheet.lines_of(&["fault", "act"]);
+    later.retain(|index| sheet.0[*index].number("at_us") > at_us);
+
+    // A margin lets the failure come a little later in the smaller plans.
+    let end_us = safety_us.min(at_us + at_us / 8 + 1_000);
+    let percent = (end_us * 100).div_ceil(safety_us);
+    if later.is_empty() && percent > 90 {
+        return Ok(());
+    }
+
+    // If the lines of the set-up stay, the run is the same up to the failure.
+    let set_up = search.best.set_up();
+    let mut needless = Vec::new();
+    for index in later.iter().rev() {
+        needless.push(*index);
+        let rest = sheet.without_lines(&needless).plan(0);
+        if rest.is_none_or(|rest| rest.set_up() != set_up) {
+            needless.pop();
         }
     }
 
-    candidates.push(fewer);
-    search.attempt(&candidates, SEEDS).map(drop)
+    let shortened = |dropped: &[usize]| {
+        let rest = sheet.without_lines(dropped);
+        rest.retimed(safety_us, |us| us.min(end_us))
+    };
+    search.attempt_once(&[
+        shortened(&later).with_lower_counts(percent),
+        shortened(&needless).with_lower_counts(percent),
+        shortened(&needless),
+        sheet.without_lines(&later),
+    ])
 }
 
-/// The name of the family of the fault in `line`.
-fn family(line: &Line) -> Option<&'static str> {
-    let name: String = line.args.get("kind").unwrap_or_default();
-    FAMILIES
-        .iter()
-        .find(|family| family.kinds.iter().any(|kind| kind.name == name))
-        .map(|family| family.name)
-}
+/// Removes all faults, all nodes but one, services, separate controllers and the last restart.
+fn large_parts(search: &mut Search<'_>) -> io::Result<()> {
+    if search.best.faults.len() > 1 {
+        let sheet = search.sheet();
+        search.attempt(&[sheet.without_lines(&sheet.lines_of(&["fault"]))], BRIEFLY)?;
+    }
 
-/// Removes all faults of a family at once.
-fn families(search: &mut Search<'_>) -> io::Result<()> {
+    if search.best.nodes > 1 {
+        search.attempt(&[Sheet::of(&on_one_node(&search.best))], BRIEFLY)?;
+    }
+
+    for service in search.best.services.clone() {
+        let without = search.sheet().without_service(service.kind);
+        search.attempt(&[without], THOROUGHLY)?;
+    }
+
+    if search.best.controllers > 0 {
+        let combined = search.sheet().without_controllers(search.best.nodes);
+        search.attempt(&[combined], BRIEFLY)?;
+    }
+
     let sheet = search.sheet();
-    let present: BTreeSet<&str> = sheet
-        .lines_of(&["fault"])
-        .iter()
-        .filter_map(|index| family(&sheet.0[*index]))
-        .collect();
+    let worlds = sheet.lines_of(&["world"]).into_iter();
+    let last = Vec::from_iter(worlds.map(|index| (index, "last".to_owned())));
+    search
+        .attempt(&[sheet.without_keys(&last)], THOROUGHLY)
+        .map(drop)
+}
 
-    search.minimise(present.into_iter().collect(), SEEDS, |sheet, dropped| {
-        let mut sheet = sheet.clone();
-        sheet.0.retain(|line| {
-            let is_dropped = family(line).is_some_and(|name| dropped.contains(&name));
-            line.word != "fault" || !is_dropped
-        });
-        sheet
-    })
+/// `plan` with a single node, which gets all faults that make sense for it.
+fn on_one_node(plan: &Plan) -> Plan {
+    let mut single = Plan {
+        nodes: 1,
+        controllers: 0,
+        dynamic_quorum: false,
+        lone_acks: false,
+        faults: Vec::new(),
+        ..plan.clone()
+    };
+
+    let counts_replicas = |key: &str| {
+        let endings = ["replication.factor", "min.isr", "min.insync.replicas"];
+        endings.iter().any(|ending| key.ends_with(ending))
+    };
+    let configs = single.topics.iter_mut().map(|topic| &mut topic.config);
+    for settings in single.knobs.iter_mut().chain(configs) {
+        for (key, _) in settings
+            .clone()
+            .iter()
+            .filter(|(key, _)| counts_replicas(key))
+        {
+            *settings = std::mem::take(settings).without(key);
+        }
+    }
+
+    for fault in plan.faults.iter().cloned() {
+        let moved = match fault.machine() {
+            Machine::Node(node) if node > 0 => fault.on_node(0),
+            _ => fault,
+        };
+        if single.faults.contains(&moved) {
+            continue;
+        }
+
+        single.faults.push(moved);
+        if Sheet::of(&single).plan(0).is_none() {
+            single.faults.pop();
+        }
+    }
+    single
+}
+
+/// What is gained if `line` goes. A busy client counts a little more, since it makes runs slow.
+fn weight(line: &Line) -> f64 {
+    1.0 + f64::from(line.operations().ilog2()) / 4.0
+}
+
+/// Removes all faults or acts of a kind at once, and all producers or readers. Many lines of a kind
+/// often give the failure many chances, so the others go more easily while these stay together.
+fn kinds(search: &mut Search<'_>) -> io::Result<()> {
+    let sheet = search.sheet();
+    let indices = sheet.lines_of(&CONTENT_WORDS);
+    if indices.len() <= FEW_LINES {
+        return Ok(());
+    }
+
+    let mut groups: BTreeMap<(&str, String), (Vec<usize>, f64)> = BTreeMap::new();
+    for index in indices {
+        let line = &sheet.0[index];
+        let (members, total) = groups.entry((&line.word, line.kind())).or_default();
+        members.push(index);
+        *total += weight(line);
+    }
+
+    let without = |sheet: &Sheet, dropped: &[Vec<usize>]| sheet.without_lines(&dropped.concat());
+    search
+        .minimise(groups.into_values().collect(), without)
+        .map(drop)
+}
+
+/// Shortens the whole time of faults, the time before the first fault, and that after the last.
+fn time(search: &mut Search<'_>) -> io::Result<()> {
+    loop {
+        let sheet = search.sheet();
+        let safety_us = search.best.safety_ms * 1_000;
+        let times = search.best.faults.iter().map(|fault| fault.at_us);
+        let first_us = times.clone().filter(|us| *us > 0).min().unwrap_or(0);
+        let last_us = times.max().unwrap_or(0);
+
+        let mut candidates = Vec::new();
+        for (from, to) in [(0, safety_us), (0, first_us), (last_us, safety_us)] {
+            // Less than a tenth, or than 50 ms, is not worth a run.
+            if (to - from) / 2 >= (safety_us / 10).max(50_000) {
+                let halved = |us: u64| us - (us.clamp(from, to) - from) / 2;
+                candidates.push(sheet.retimed(safety_us, halved));
+            }
+        }
+
+        candidates.dedup();
+        if search.attempt(&candidates, THOROUGHLY)?.is_none() {
+            return Ok(());
+        }
+    }
 }
 
 /// Removes as many lines as possible that begin with one of `words`.
-fn lines(search: &mut Search<'_>, words: &[&str]) -> io::Result<()> {
-    search.minimise(search.sheet().lines_of(words), SEEDS, Sheet::without_lines)
+fn remove_lines(search: &mut Search<'_>, words: &[&str]) -> io::Result<()> {
+    let sheet = search.sheet();
+    let indices = sheet.lines_of(words).into_iter();
+    let items = indices.map(|index| (index, weight(&sheet.0[index])));
+    search
+        .minimise(items.collect(), Sheet::without_lines)
+        .map(drop)
 }
 
-fn faults(search: &mut Search<'_>) -> io::Result<()> {
-    lines(search, &["fault"])
-}
-
-fn clients(search: &mut Search<'_>) -> io::Result<()> {
-    lines(search, &["act"])?;
-    lines(search, &["producer", "reader"])
+fn lines(search: &mut Search<'_>) -> io::Result<()> {
+    remove_lines(search, &CONTENT_WORDS)
 }
 
 fn knob_lines(search: &mut Search<'_>) -> io::Result<()> {
-    lines(search, &["knobs"])
+    remove_lines(search, &["knobs"])
 }
 
-/// Fewer topics, machines and partitions; topics created by an admin.
-fn shape(search: &mut Search<'_>) -> io::Result<()> {
+/// Lowers the counts of records, steps, jobs and so on.
+fn counts(search: &mut Search<'_>) -> io::Result<()> {
+    // Ending early keeps the run as it is until then. Longer pauses keep a client at work until a
+    // late fault.
+    lower_counts(search, 50, Pauses::Same)?;
+    lower_counts(search, 33, Pauses::Longer)?;
+    lower_counts(search, 75, Pauses::Same)
+}
+
+/// What happens to the pauses of a client whose count is lowered.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pauses {
+    Same,
+    Longer,
+}
+
+/// Lowers each count to `percent` of its value, as often as possible.
+fn lower_counts(search: &mut Search<'_>, percent: u64, pauses: Pauses) -> io::Result<()> {
+    let lowered = |sheet: &Sheet, counts: &[(usize, &'static str)]| {
+        let mut sheet = sheet.clone();
+        for (index, key) in counts {
+            let line = &mut sheet.0[*index];
+            line.lower_count(key, percent);
+            if pauses == Pauses::Longer {
+                line.set(
+                    "pause_us",
+                    line.number("pause_us").saturating_mul(100) / percent,
+                );
+            }
+        }
+        sheet
+    };
+
+    let mut counts = Vec::new();
+    for (index, line) in search.sheet().0.iter().enumerate() {
+        if pauses == Pauses::Same || line.number("pause_us") > 0 {
+            counts.extend(line.count_keys().into_iter().map(|key| (index, key)));
+        }
+    }
+
+    while !counts.is_empty() {
+        let sheet = search.sheet();
+        counts.retain(|(index, key)| sheet.0[*index].number(key) > 1);
+        let items = counts
+            .iter()
+            .map(|count| (*count, weight(&sheet.0[count.0])));
+        counts = search.minimise(items.collect(), lowered)?;
+    }
+    Ok(())
+}
+
+/// Leaves out steps of the acts `steps`: large groups first, and smaller ones when none of those goes.
+fn single_steps(search: &mut Search<'_>) -> io::Result<()> {
+    let without = |sheet: &Sheet, dropped: &[(usize, Vec<u32>)]| {
+        let mut sheet = sheet.clone();
+        for (index, numbers) in dropped {
+            let line = &mut sheet.0[*index];
+            let mut left = line.steps();
+            left.retain(|number| !numbers.contains(number));
+            line.keep_steps(&left);
+        }
+        sheet
+    };
+
+    for count in STEP_GROUPS {
+        loop {
+            let mut groups = Vec::new();
+            for (index, line) in search.sheet().0.iter().enumerate() {
+                let steps = line.steps();
+                for group in steps.chunks(steps.len().div_ceil(count).max(1)) {
+                    groups.push(((index, group.to_vec()), group.len() as f64));
+                }
+            }
+
+            let are_single = groups.iter().all(|((_, steps), _)| steps.len() == 1);
+            let dropped = search.minimise(groups, without)?;
+            if are_single {
+                return Ok(());
+            }
+            if dropped.is_empty() {
+                break;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Fewer topics, client machines and partitions; topics created by an admin.
+fn topics(search: &mut Search<'_>) -> io::Result<()> {
     loop {
         let sheet = search.sheet();
         let topics = search.best.topics.len() as u64;
@@ -123,48 +336,43 @@ fn shape(search: &mut Search<'_>) -> io::Result<()> {
             .rev()
             .map(|topic| sheet.without_topic(topic))
             .collect();
-        if search.attempt(&candidates, SEEDS)?.is_none() {
+        if search.attempt(&candidates, BRIEFLY)?.is_none() {
             break;
         }
     }
 
-    for service in search.best.services.clone() {
-        let without = search.sheet().without_service(service.kind);
-        search.attempt(&[without], SEEDS)?;
-    }
-
-    if search.best.controllers > 0 {
-        let combined = search.sheet().without_controllers(search.best.nodes);
-        search.attempt(&[combined], SEEDS)?;
-    }
-
     let one_client = search.sheet().on_one_client();
-    search.attempt(&[one_client], SEEDS)?;
+    search.attempt(&[one_client], BRIEFLY)?;
 
-    let topics = search.sheet().lines_of(&["topic"]);
-    search.minimise(topics, SEEDS, |sheet, dropped| {
-        let mut keys = Vec::new();
-        for index in dropped {
-            keys.push((*index, "made".to_owned()));
-            keys.push((*index, "partitions".to_owned()));
-        }
-        sheet.without_keys(&keys)
+    remove_keys(search, &["topic"], |key| {
+        ["made", "partitions"].contains(&key)
     })
 }
 
 /// Sets arguments to their defaults.
 fn settings(search: &mut Search<'_>) -> io::Result<()> {
+    // The defaults of these would make many plans larger.
+    let words = ["world", "knobs", "service", "topic", "producer", "reader"];
+    remove_keys(search, &words, |key| {
+        !["seed", "records", "safety_ms"].contains(&key)
+    })
+}
+
+/// Removes as many of the `wanted` arguments as possible, in lines that begin with one of `words`.
+fn remove_keys(
+    search: &mut Search<'_>,
+    words: &[&str],
+    wanted: fn(&str) -> bool,
+) -> io::Result<()> {
     let sheet = search.sheet();
-    let mut keys: Vec<(usize, String)> = Vec::new();
-    for index in sheet.lines_of(&["world", "knobs", "service", "topic", "producer", "reader"]) {
-        for (key, _) in sheet.0[index].args.iter() {
-            if key != "seed" && key != "records" {
-                keys.push((index, key.to_owned()));
-            }
+    let mut keys = Vec::new();
+    for index in sheet.lines_of(words) {
+        for (key, _) in sheet.0[index].args.iter().filter(|(key, _)| wanted(key)) {
+            keys.push(((index, key.to_owned()), 1.0));
         }
     }
 
-    search.minimise(keys, SEEDS, Sheet::without_keys)
+    search.minimise(keys, Sheet::without_keys).map(drop)
 }
 
 /// All numbers of the plan with their positions.
@@ -175,17 +383,11 @@ fn numbers(sheet: &Sheet) -> Vec<(usize, String, i64)> {
     ]) {
         let line = &sheet.0[index];
         for (key, value) in line.args.iter() {
-            if key != "seed"
+            if !["seed", "salt", ONLY].contains(&key)
                 && let Ok(number) = value.parse()
             {
                 numbers.push((index, key.to_owned(), number));
             }
-        }
-
-        // a missing number of records is not small
-        if line.word == "producer" && line.args.find::<u64>("records") == Ok(None) {
-            let default = crate::plan::Producer::default().records as i64;
-            numbers.push((index, "records".to_owned(), default));
         }
     }
 
@@ -213,7 +415,7 @@ fn small(search: &mut Search<'_>) -> io::Result<()> {
                 .iter()
                 .map(|less| sheet.with_value(index, &key, *less))
                 .collect();
-            let Some(found) = search.attempt(&candidates, SEEDS_NUMBER)? else {
+            let Some(found) = search.attempt(&candidates, BRIEFLY)? else {
                 break;
             };
 
@@ -236,7 +438,7 @@ fn round(search: &mut Search<'_>) -> io::Result<()> {
             .iter()
             .map(|rounder| sheet.with_value(index, &key, *rounder))
             .collect();
-        search.attempt(&candidates, SEEDS_NUMBER)?;
+        search.attempt_once(&candidates)?;
     }
 
     Ok(())
