@@ -41,7 +41,7 @@ impl Drop for Watch {
 
 /// The escape that has led to a panic with this message, if one has.
 pub(super) fn behind_panic(message: &str) -> Option<String> {
-    let is_in_std = message.contains("library/std/src/sys") && message.contains("thread");
+    let is_in_std = message.contains("std/src/sys") && message.contains("thread");
     if is_in_std && message.contains("left: -1") {
         return Some(
             "the code starts a thread; use `Runtime::spawn` or `Runtime::blocking`".into(),
