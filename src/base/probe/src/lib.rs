@@ -10,6 +10,7 @@
 //! - `buggify!` marks a place where the simulator may make rare behaviour common.
 //! - `audit!` shows the simulator a state that was derived from a log, which it compares with the
 //!   history of that log as a [`Digest`].
+//! - `tell!` shows the simulator a step that no check needs, for the readers of a run.
 //!
 //! Only `sim` installs a hook. Without one, `always!` and `verify!` evaluate their condition, and
 //! every other macro costs one predictable branch. This crate has no dependencies.
@@ -39,6 +40,8 @@ pub trait Hook {
     }
     /// An `audit!` shows a state, and the step that led to it.
     fn audit(&self, _state: &dyn Any, _step: &dyn Any) {}
+    /// A `tell!` shows a step, and who takes it.
+    fn tell(&self, _who: &dyn Any, _step: &dyn Any) {}
 }
 
 /// A `verify!` whose condition was false.
@@ -145,6 +148,13 @@ pub fn show(state: &dyn Any, step: &dyn Any) {
     }
 }
 
+#[doc(hidden)]
+pub fn tell(who: &dyn Any, step: &dyn Any) {
+    if let Some(hook) = hook() {
+        hook.tell(who, step);
+    }
+}
+
 /// States an invariant, also in production: if it is broken, this panics, which ends the process.
 /// If a peer, a client or a disk could break it, use `verify!`.
 #[macro_export]
@@ -228,6 +238,14 @@ macro_rules! audit {
         if $crate::is_audited() {
             $crate::show($state, &$step)
         }
+    };
+}
+
+/// Shows the readers of a simulated run that `who` takes `step`. Both are references.
+#[macro_export]
+macro_rules! tell {
+    ($who:expr, $step:expr $(,)?) => {
+        $crate::tell($who, $step)
     };
 }
 

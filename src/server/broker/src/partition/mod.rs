@@ -457,6 +457,7 @@ impl Partition {
     /// change by then, so a client that fetches after its answer finds its records.
     fn react_without_answering(&self, state: &mut State, event: Event) -> Answers {
         tracing::trace!(partition = %self.name, ?event, "replica");
+        milena_probe::tell!(self, &event);
         let is_append = matches!(event, Event::Appended { .. });
         let is_progress = is_progress_of_replicas(&event, &state.replica);
         let isr_before = state.isr_size();
@@ -488,6 +489,7 @@ impl Partition {
         let mut must_review = false;
         for action in &state.actions {
             tracing::trace!(partition = %self.name, ?action, "replica");
+            milena_probe::tell!(self, action);
             match action {
                 Action::AlterPartition(alteration) => {
                     self.services.isr_changes.add(self.id, alteration.clone());
