@@ -95,6 +95,25 @@ fn a_log_of_a_replaced_disk_counts_as_lost_on_any_disk() {
     assert!(reaches(plan, "a log that the metadata lists was missing"));
 }
 
+/// Unlike a node without power, it does not start again when it comes back, and only a start takes
+/// the repaired disk into service.
+#[test]
+fn a_node_that_was_cut_off_is_restarted_for_its_repaired_disk() {
+    for how in ["frozen", "deaf", "isolated"] {
+        let lines = format!(
+            "world seed=1 disks=2 nodes=3 safety_ms=8000\n\
+             topic partitions=4\n\
+             producer pause_us=100000 records=70\n\
+             act at_us=0 client=0 kind=transactions retention_ms=86400000 segment_bytes=5000 stuck=0\n\
+             act at_us=100000 client=0 kind=transactional-producer end=none id=1 pause_us=100000 \
+             role=write timeout_ms=4000 us=6000000 version=2\n\
+             fault at_us=4000000 kind=dead-disk disk=1 node=2\n\
+             fault at_us=6000000 kind=lasting how={how} node=2"
+        );
+        passes(plan(&lines), &["lasting"]);
+    }
+}
+
 /// Whether the plan with `lines`, which must pass, reaches `mark`.
 fn reaches(lines: &str, mark: &str) -> bool {
     let result = passes(plan(lines), &[]).result;
