@@ -88,6 +88,16 @@ impl Pool {
         work: impl Iterator<Item = Request> + Send,
         mut take: impl FnMut(usize, Report) -> bool,
     ) -> io::Result<()> {
+        self.run_timed(work, |number, report, _| take(number, report))
+    }
+
+    /// Like [`Pool::run`], but `take` also gets the CPU time of each run. Only Linux tells it;
+    /// elsewhere it is zero.
+    pub(crate) fn run_timed(
+        &mut self,
+        work: impl Iterator<Item = Request> + Send,
+        mut take: impl FnMut(usize, Report, Duration) -> bool,
+    ) -> io::Result<()> {
         let work = Mutex::new(work.enumerate());
         let over = AtomicBool::new(false);
         let (sender, receiver) = mpsc::sync_channel(self.lanes.len());
@@ -121,7 +131,7 @@ impl Pool {
             let mut result = Ok(());
             while let Ok((number, answer)) = receiver.recv() {
                 let goes_on = match answer {
-                    Ok(report) => take(number, report),
+                    Ok((report, cpu)) => take(number, report, cpu),
                     Err(error) => {
                         result = Err(error);
                         false
@@ -173,29 +183,34 @@ fn run_in(
     program: &Path,
     patience: Duration,
     order: &Order,
-) -> io::Result<Report> {
+) -> io::Result<(Report, Duration)> {
     let request = &order.request;
     let mut lane = match slot.take() {
         Some(lane) => lane,
         None => Lane::start(Command::new(program))?,
     };
 
+    let cpu_before = cpu_time(&lane.child).unwrap_or_default();
     // a worker that is gone does not answer either
     let _ = writeln!(lane.requests, "{}", serde_json::to_string(order)?);
-    match lane.answers.recv_timeout(patience) {
+    let answer = lane.answers.recv_timeout(patience);
+    let cpu_after = cpu_time(&lane.child).unwrap_or_default();
+
+    let report = match answer {
         Ok(line) => {
             let report = serde_json::from_str(&line)?;
             *slot = Some(lane);
-            Ok(report)
+            report
         }
         Err(RecvTimeoutError::Timeout) => {
             lane.child.kill()?;
             lane.child.wait()?;
             let message = format!("the run was ended after {patience:?} of real time");
-            Ok(Report::of_dead(request, "hang", message))
+            Report::of_dead(request, "hang", message)
         }
-        Err(RecvTimeoutError::Disconnected) => lane.died(request),
-    }
+        Err(RecvTimeoutError::Disconnected) => lane.died(request)?,
+    };
+    Ok((report, cpu_after.saturating_sub(cpu_before)))
 }
 
 /// Runs `request` in a new worker of the simulator `command`, and returns the CPU time that it took.

@@ -117,6 +117,8 @@ fn with_own_name(mut command: clap::Command) -> clap::Command {
 
 /// Returns whether everything that the command ran has passed.
 fn execute(command: Command) -> Result<bool, Problem> {
+    crate::museum::switched_on()?;
+
     match command {
         Command::Run(run) => run::run(&run),
         Command::Registry(seeds) => expand(&seeds, Focus::Registry),

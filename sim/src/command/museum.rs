@@ -1,32 +1,37 @@
-//! `sim museum`: plants each known bug and measures how soon it is found, or only checks that the
-//! patches still apply.
+//! `sim museum`: builds one simulator with all known bugs and measures how soon each is found, or
+//! only checks that the patches still apply.
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use clap::Args;
-use serde_json::json;
+use clap::{ArgGroup, Args};
+use serde_json::{Value, json};
 
+use super::hunt::span;
 use super::output::ProgressBar;
 use super::{Problem, jobs, root};
+use crate::museum::shrunk::{only_option, read_plan};
 use crate::museum::{
-    PAGE, PlantedBug, Progress, RANGES, Record, changed_files, check, explore, find, measure,
-    measure_families, page, planted_bugs, shrunk_file, simulator, sources,
+    Build, FIRST_SEED, PAGE, PlantedBug, Progress, RANGES, Record, SWITCH, TimedSearch,
+    changed_files, check, page, planted_bugs, shrunk_file, sources, switched_on,
 };
+use crate::shrink::Size;
 
-/// `--check` plants only bugs with at most this median, so that it takes about a minute, most of it
-/// for building.
+/// `--check` searches only for bugs with at most this median, so that each search is short.
 const MEDIAN_MAX: u64 = 100;
 
 /// Plant known bugs.
 #[derive(Args)]
+#[command(group = ArgGroup::new("unrecorded").multiple(true).args(["check", "explore", "families", "cpu", "replay"]))]
 #[command(after_help = "\
 Examples:
   cargo sim museum                      measure all bugs that were not measured at this commit
   cargo sim museum kafka-13194          measure one
   cargo sim museum --ranges 3           measure each in three more ranges; the next call continues
+  cargo sim museum --cpu 90s --shrink   the first seed that finds each bug, and its small plan
+  cargo sim museum --build              print the path of the simulator that has all bugs
   cargo sim museum --explore 300        how rare each bug is, in other ranges of 300 seeds
   cargo sim museum --families           which fault families are needed to find each bug
   cargo sim museum --check              all patches apply, and three bugs are found: those in \
@@ -54,6 +59,25 @@ pub(super) struct Museum {
     /// Measure which fault families are needed to find each bug that lists some in its `bug.toml`.
     #[arg(long, conflicts_with_all = ["check", "ranges", "explore"])]
     families: bool,
+    /// Search for each bug with all checks for this much CPU time, and print the first seed that
+    /// finds it.
+    #[arg(long, value_name = "TIME", value_parser = span, conflicts_with_all = ["check", "ranges", "explore", "families", "replay", "table"])]
+    cpu: Option<Duration>,
+    /// With --cpu: the first seed.
+    #[arg(long, value_name = "SEED", default_value_t = FIRST_SEED, requires = "cpu")]
+    from: u64,
+    /// With --cpu: shrink the failure, and save it as the bug's `shrunk.plan`.
+    #[arg(long, requires = "cpu")]
+    shrink: bool,
+    /// Only build the simulator, and print its path. MILENA_BUG=ID switches one of its bugs on.
+    #[arg(long, conflicts_with_all = ["unrecorded", "ranges", "table"])]
+    build: bool,
+    /// With --build: only write the patched copy, and print the command that compiles it.
+    #[arg(long, requires = "build")]
+    dry_run: bool,
+    /// Use the simulator as it was last built, whatever has changed since.
+    #[arg(long, requires = "unrecorded", conflicts_with = "build")]
+    no_build: bool,
     /// Replay the shrunk failure of one bug; what follows are options of `cargo sim replay`.
     #[arg(long, num_args = 0.., allow_hyphen_values = true, value_name = "HOW", requires = "ids")]
     replay: Option<Vec<String>>,
@@ -69,34 +93,56 @@ pub(super) struct Museum {
 }
 
 pub(super) fn museum(museum: &Museum) -> Result<bool, Problem> {
+    // The workers that run without a bug would inherit it.
+    if switched_on()?.is_some() {
+        return Err(format!("`museum` switches the bugs on itself; unset {SWITCH}").into());
+    }
+
     let root = root();
     let bugs = planted_bugs(&root, &museum.ids)?;
+    let commit = sources(&root)?;
+    let build = if museum.no_build {
+        Build::existing(&root, &commit)
+    } else {
+        Build::new(&root, &commit)
+    };
 
     if let Some(options) = &museum.replay {
-        return replay(&root, &bugs, options);
+        return replay(&root, &build, &bugs, options);
     }
     if museum.check {
-        return check_some(museum, &root, &bugs);
+        return check_some(museum, &root, &build, &bugs);
+    }
+    if museum.build {
+        return only_build(museum, &root, &build, &bugs);
     }
 
     let mut good = true;
+    if let Some(budget) = museum.cpu {
+        build.program()?;
+        for bug in &bugs {
+            good &= search_one(museum, &build, bug, budget);
+        }
+        return Ok(good);
+    }
+
     if let Some(count) = museum.explore {
         for bug in &bugs {
-            good &= print_result(museum, bug, || explore_one(museum, &root, bug, count));
+            good &= print_result(museum, bug, || explore_one(museum, &build, bug, count));
         }
         return Ok(good);
     }
 
     if museum.families {
         for bug in bugs.iter().filter(|bug| !bug.families.is_empty()) {
-            good &= print_result(museum, bug, || families_of(museum, &root, bug));
+            good &= print_result(museum, bug, || families_of(museum, &build, bug));
         }
         return Ok(good);
     }
 
     if !museum.table {
         for bug in &bugs {
-            good &= print_result(museum, bug, || measure_one(museum, &root, bug));
+            good &= print_result(museum, bug, || measure_one(museum, &build, bug));
         }
     }
 
@@ -105,9 +151,38 @@ pub(super) fn museum(museum: &Museum) -> Result<bool, Problem> {
     Ok(good)
 }
 
+/// Builds the simulator, provided that it can hold all of `bugs`.
+fn only_build(
+    museum: &Museum,
+    root: &Path,
+    build: &Build,
+    bugs: &[PlantedBug],
+) -> Result<bool, Problem> {
+    for bug in bugs {
+        check(root, bug).map_err(|reason| format!("planted bug {}: {reason}", bug.id))?;
+    }
+
+    let (key, text) = if museum.dry_run {
+        ("command", format!("{:?}", build.prepare()?))
+    } else {
+        ("program", build.program()?.display().to_string())
+    };
+    if museum.json {
+        say!("{}", json!({ key: text }));
+    } else {
+        say!("{text}");
+    }
+    Ok(true)
+}
+
 /// Checks that all patches apply, and that a few bugs are found: those in recently changed crates
 /// first.
-fn check_some(museum: &Museum, root: &Path, bugs: &[PlantedBug]) -> Result<bool, Problem> {
+fn check_some(
+    museum: &Museum,
+    root: &Path,
+    build: &Build,
+    bugs: &[PlantedBug],
+) -> Result<bool, Problem> {
     let mut good = true;
     for bug in bugs {
         good &= print_result(museum, bug, || {
@@ -115,12 +190,14 @@ fn check_some(museum: &Museum, root: &Path, bugs: &[PlantedBug]) -> Result<bool,
         });
     }
 
-    if !good {
-        return Ok(false);
+    if !good || museum.at_most == 0 {
+        return Ok(good);
     }
 
+    let compared = build.compare_with_sources(jobs(museum.jobs))?;
+    eprintln!("With no bug on, {compared} seeds run as they do in this simulator.");
+
     let changed = changed_files(root)?;
-    let commit = sources(root)?;
     let is_changed = |bug: &PlantedBug| {
         let folders = bug.patch.folders();
         changed
@@ -142,14 +219,19 @@ fn check_some(museum: &Museum, root: &Path, bugs: &[PlantedBug]) -> Result<bool,
     order.sort_by_key(|(bug, median)| (!is_changed(bug), *median));
 
     for (bug, _) in order.into_iter().take(museum.at_most) {
-        good &= print_result(museum, bug, || find(root, bug, &commit, jobs(museum.jobs)));
+        good &= print_result(museum, bug, || build.find(bug, jobs(museum.jobs)));
     }
 
     Ok(good)
 }
 
 /// Shows the shrunk failure of one bug, with a simulator that has the bug.
-fn replay(root: &Path, bugs: &[PlantedBug], options: &[String]) -> Result<bool, Problem> {
+fn replay(
+    root: &Path,
+    build: &Build,
+    bugs: &[PlantedBug],
+    options: &[String],
+) -> Result<bool, Problem> {
     let [bug] = bugs else {
         return Err("--replay takes one bug".into());
     };
@@ -160,11 +242,15 @@ fn replay(root: &Path, bugs: &[PlantedBug], options: &[String]) -> Result<bool, 
         return Err(format!("{id} has no shrunk failure yet: cargo sim museum {id}").into());
     }
 
-    let mut command = Command::new(simulator(root, bug, &sources(root)?)?);
+    // With --cpu, another check than the bug's own may have found it.
+    let broke = read_plan(&plan)?.broke;
+    let rule = broke.as_ref().map_or(&bug.check, |broke| &broke.rule);
+
+    let mut command = Command::new(build.simulator(bug)?);
     command
         .arg("replay")
         .arg(plan)
-        .args(["--only", &bug.check])
+        .args(only_option(rule))
         .args(options);
 
     // a failure status is expected: the run breaks the check
@@ -213,14 +299,76 @@ fn list(found: &[Option<u64>]) -> String {
     each.collect::<Vec<_>>().join(", ")
 }
 
+/// Searches for `bug` for `budget` of CPU time, and prints the result. Returns whether all went well.
+fn search_one(museum: &Museum, build: &Build, bug: &PlantedBug, budget: Duration) -> bool {
+    let begun = Instant::now();
+    let jobs = jobs(museum.jobs);
+    let search = match build.search_for(bug, museum.from, budget, jobs) {
+        Ok(search) => search,
+        Err(problem) => return print_line(museum, bug, begun, Err(problem), json!({})),
+    };
+
+    let mut result = describe(bug, &search);
+    let broken = search
+        .found
+        .as_ref()
+        .and_then(|found| found.broken.as_ref());
+    let mut details = json!({
+        "seed": search.found.as_ref().map(|found| found.seed),
+        "rule": broken.map(|broken| &broken.rule),
+        "nodes": bug.nodes,
+        "focus": bug.subject(),
+        "seeds": search.seeds,
+        "cpu_seconds": search.cpu.as_secs_f64(),
+        "failing_anyway": search.failing_anyway,
+    });
+
+    if let (Some(failure), Ok(found)) = (&search.found, &result)
+        && museum.shrink
+    {
+        result = match build.shrink(bug, failure, None, jobs) {
+            Ok(shrunk) => {
+                let size = Size::of(&shrunk.plan);
+                details["faults"] = size.faults.into();
+                details["operations"] = size.operations.into();
+                Ok(format!("{found}; shrunk to {size}"))
+            }
+            Err(problem) => Err(format!("{found}; {problem}")),
+        };
+    }
+
+    print_line(museum, bug, begun, result, details)
+}
+
+/// What `search` found; an error if it missed the bug.
+fn describe(bug: &PlantedBug, search: &TimedSearch) -> Result<String, String> {
+    let cpu = search.cpu.as_secs_f64();
+    let mut effort = format!("{} seeds and {cpu:.1} CPU seconds", search.seeds);
+    for (seed, rule) in &search.failing_anyway {
+        effort += &format!("; seed {seed} fails {rule} without the bug");
+    }
+
+    if let Some(found) = &search.found
+        && let Some(broken) = &found.broken
+    {
+        return Ok(format!(
+            "seed {} --nodes {} --focus {} fails {}, after {effort}",
+            found.seed,
+            bug.nodes,
+            bug.subject(),
+            broken.rule
+        ));
+    }
+    Err(format!("not found in {effort}"))
+}
+
 fn explore_one(
     museum: &Museum,
-    root: &Path,
+    build: &Build,
     bug: &PlantedBug,
     count: u64,
 ) -> Result<String, String> {
-    let limits = (jobs(museum.jobs), count);
-    let found = explore(root, bug, &sources(root)?, limits, progress(museum, bug))?;
+    let found = build.explore(bug, count, jobs(museum.jobs), progress(museum, bug))?;
     Ok(format!(
         "budget {}; found after {}",
         bug.seeds,
@@ -228,14 +376,8 @@ fn explore_one(
     ))
 }
 
-fn families_of(museum: &Museum, root: &Path, bug: &PlantedBug) -> Result<String, String> {
-    let sets = measure_families(
-        root,
-        bug,
-        &sources(root)?,
-        jobs(museum.jobs),
-        progress(museum, bug),
-    )?;
+fn families_of(museum: &Museum, build: &Build, bug: &PlantedBug) -> Result<String, String> {
+    let sets = build.measure_families(bug, jobs(museum.jobs), progress(museum, bug))?;
 
     let mut lines = Vec::new();
     for set in &sets {
@@ -261,9 +403,9 @@ fn families_of(museum: &Museum, root: &Path, bug: &PlantedBug) -> Result<String,
     }
 }
 
-fn measure_one(museum: &Museum, root: &Path, bug: &PlantedBug) -> Result<String, String> {
-    let limits = (jobs(museum.jobs), museum.ranges.unwrap_or(RANGES));
-    let record = measure(root, bug, &sources(root)?, limits, progress(museum, bug))?;
+fn measure_one(museum: &Museum, build: &Build, bug: &PlantedBug) -> Result<String, String> {
+    let most = museum.ranges.unwrap_or(RANGES);
+    let record = build.measure(bug, most, jobs(museum.jobs), progress(museum, bug))?;
 
     let measured = record.found_after.len();
     let median = record
@@ -288,7 +430,18 @@ fn print_result(
     work: impl FnOnce() -> Result<String, String>,
 ) -> bool {
     let begun = Instant::now();
-    let result = work();
+    print_line(museum, bug, begun, work(), json!({}))
+}
+
+/// Prints the result of the work since `begun`; as JSON, with the fields of `details`. Returns
+/// whether the work succeeded.
+fn print_line(
+    museum: &Museum,
+    bug: &PlantedBug,
+    begun: Instant,
+    result: Result<String, String>,
+    details: Value,
+) -> bool {
     let (good, text) = match &result {
         Ok(text) => (true, text),
         Err(text) => (false, text),
@@ -297,10 +450,12 @@ fn print_result(
     let seconds = begun.elapsed().as_secs();
 
     if museum.json {
-        say!(
-            "{}",
-            json!({ "id": id, "oracle": check, "good": good, "told": text, "seconds": seconds })
-        );
+        let mut object =
+            json!({ "id": id, "oracle": check, "good": good, "told": text, "seconds": seconds });
+        for (key, value) in details.as_object().into_iter().flatten() {
+            object[key] = value.clone();
+        }
+        say!("{object}");
     } else {
         let verdict = if good { "good" } else { "BAD " };
         say!("{verdict} {id:<32} {check:<20} {seconds:>4} s  {text}");

@@ -3,10 +3,10 @@
 
 use std::path::Path;
 
-use super::measure::{EXPLORED, Progress, search};
-use super::record::range_from;
-use super::{PlantedBug, RANGES, simulator};
-use crate::campaign::Pool;
+use super::measure::{EXPLORED, Progress};
+use super::record::range;
+use super::search::Searcher;
+use super::{Build, PlantedBug, RANGES};
 use crate::fault::FAMILIES;
 
 /// In how many ranges of seeds each set of families is tried. They follow all other ranges.
@@ -64,29 +64,40 @@ pub fn measure_families(
     bug: &PlantedBug,
     commit: &str,
     jobs: usize,
-    mut report: impl FnMut(Progress<'_>),
+    report: impl FnMut(Progress<'_>),
 ) -> Result<Vec<FamilySet>, String> {
-    report(Progress::Begins("building"));
-    let mut pool = Pool::of(&simulator(root, bug, commit)?, jobs);
-    let mut sets = Vec::new();
-    for set in &bug.families {
-        report(Progress::Begins("searching with some families only"));
-        sets.push(measure(&mut pool, bug, set, &mut report)?);
+    Build::with(root, bug, commit).measure_families(bug, jobs, report)
+}
+
+impl Build {
+    /// Measures the sets of families that `bug` lists.
+    pub fn measure_families(
+        &self,
+        bug: &PlantedBug,
+        jobs: usize,
+        mut report: impl FnMut(Progress<'_>),
+    ) -> Result<Vec<FamilySet>, String> {
+        let mut searcher = self.searcher(bug, jobs)?;
+        let mut sets = Vec::new();
+        for set in &bug.families {
+            report(Progress::Begins("searching with some families only"));
+            sets.push(measure(&mut searcher, bug, set, &mut report)?);
+        }
+        Ok(sets)
     }
-    Ok(sets)
 }
 
 fn measure(
-    pool: &mut Pool,
+    searcher: &mut Searcher<'_>,
     bug: &PlantedBug,
     families: &[String],
     report: &mut impl FnMut(Progress<'_>),
 ) -> Result<FamilySet, String> {
-    let mut search_all = |pool: &mut Pool, families: &[String], within: u64| {
+    let mut search_all = |families: &[String], within: u64| {
         let mut found = Vec::new();
         for number in 0..TRIED {
-            let from = range_from(RANGES + EXPLORED + number);
-            let hit = search(pool, bug, (from, within), Some(families))?;
+            let seeds = range(RANGES + EXPLORED + number, within);
+            let hit = searcher.first(seeds, Some(families))?;
             found.push(hit.map(|(seeds, _)| seeds));
             report(Progress::Done(number + 1, TRIED));
         }
@@ -94,7 +105,7 @@ fn measure(
         Ok::<_, String>(found)
     };
 
-    let found = search_all(pool, families, bug.seeds)?;
+    let found = search_all(families, bug.seeds)?;
     let most = found.iter().flatten().max().copied().unwrap_or(0);
     let within = most.clamp(WITHOUT_MIN, bug.seeds.max(WITHOUT_MIN));
 
@@ -105,7 +116,7 @@ fn measure(
             .filter(|other| *other != family)
             .cloned()
             .collect();
-        let found = search_all(pool, &others, within)?.iter().flatten().count() as u64;
+        let found = search_all(&others, within)?.iter().flatten().count() as u64;
         without.push((family.clone(), found));
     }
 

@@ -1,12 +1,16 @@
 //! Planted bugs: each is a patch that brings a known bug back, and the check that must find it.
-//! Patches are applied to a copy of the sources, never to the sources.
+//! All patches are applied to one copy of the sources, each behind a switch, and never to the sources.
 
-mod baseline;
+mod build;
+mod built_in;
 pub(crate) mod copy;
 mod families;
 mod measure;
 mod patch;
 mod record;
+mod search;
+pub(crate) mod shrunk;
+mod switched;
 mod table;
 
 use std::collections::BTreeSet;
@@ -16,17 +20,21 @@ use std::process::Command;
 
 use milena_sim_checks::lifetime;
 
-pub use copy::{PatchedCopy, plant, remove, simulator};
+pub use build::{Build, PatchedCopy, plant, remove, simulator};
 pub use families::{FamilySet, measure_families};
 pub use measure::{EXPLORED, Progress, explore, find, measure};
 pub use patch::Patch;
-pub use record::{RANGES, Record, shrunk_file};
+pub use record::{FIRST_SEED, RANGES, Record, shrunk_file};
+pub use search::TimedSearch;
 pub use table::{PAGE, page};
 
 use crate::campaign::{Report, Request, Settings};
 use crate::draw::Focus;
 use crate::oracle::direct::{OF_LIFETIMES, OF_PHASES};
 use crate::plan::lifetime::LIFETIME;
+
+/// The environment variable that names the bug that is on, in the simulator of a [`Build`].
+pub const SWITCH: &str = "MILENA_BUG";
 
 /// Where planted bugs are, under the repository.
 const FOLDER: &str = "scenarios/museum";
@@ -64,7 +72,7 @@ pub struct PlantedBug {
 
 impl PlantedBug {
     /// What `--focus` names to find it. Only lifetimes have the checks of lifetimes.
-    fn subject(&self) -> &'static str {
+    pub(crate) fn subject(&self) -> &'static str {
         if OF_LIFETIMES.iter().any(|rule| rule.id == self.check) {
             LIFETIME
         } else {
@@ -158,9 +166,10 @@ fn read(folder: &Path, id: &str) -> Result<PlantedBug, String> {
     })
 }
 
-/// Checks that the bug's patch still applies to the sources.
+/// Checks that the bug's patch still applies to the sources, and fits behind the switch. Then it
+/// also applies together with all others, since each has its own copy of a function's body.
 pub fn check(root: &Path, bug: &PlantedBug) -> Result<(), String> {
-    bug.patch.apply(root)?;
+    switched::bodies_by_file(root, bug)?;
 
     let lines = bug.patch.changed_lines();
     if lines > CHANGED_MAX {
@@ -169,6 +178,24 @@ pub fn check(root: &Path, bug: &PlantedBug) -> Result<(), String> {
         ));
     }
     Ok(())
+}
+
+/// The bug that is on in this process. It is an error if [`SWITCH`] names one that this simulator
+/// does not contain: seeds would pass, and seem to miss the bug.
+pub fn switched_on() -> Result<Option<String>, String> {
+    let value = std::env::var_os(SWITCH).unwrap_or_default();
+    let name = value.to_string_lossy();
+    if name.is_empty() {
+        return Ok(None);
+    }
+
+    if !built_in::is_switched_on(&name) {
+        return Err(format!(
+            "{SWITCH} names `{name}`, but this simulator contains no such bug; \
+             `cargo sim museum --build` builds one with all bugs of {FOLDER}"
+        ));
+    }
+    Ok(Some(name.into_owned()))
 }
 
 /// The files that changed in the last commit or since.

@@ -2,6 +2,7 @@
 //! an interrupted measurement continues where it stopped.
 
 use std::fs;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use milena_world::digest;
@@ -12,7 +13,7 @@ use super::{FOLDER, PlantedBug};
 /// In how many ranges of seeds a bug is searched.
 pub const RANGES: u64 = 20;
 /// The first seed of the first range. It was chosen before any bug was measured.
-const FIRST: u64 = 10_000_000;
+pub const FIRST_SEED: u64 = 10_000_000;
 /// The distance between the starts of two ranges; larger than any range.
 const DISTANCE: u64 = 10_000;
 
@@ -27,7 +28,7 @@ pub struct Record {
     pub seeds: u64,
     /// Whether the unit tests of the changed crates pass with the bug.
     pub passes_unit_tests: Option<bool>,
-    /// Whether the same seeds pass without the bug.
+    /// Whether the seeds that fail the check with the bug pass that check without it.
     pub clean: Option<bool>,
     /// Whether a failure was shrunk.
     pub shrunk: bool,
@@ -45,9 +46,10 @@ pub fn shrunk_file(root: &Path, bug: &PlantedBug) -> PathBuf {
     root.join(FOLDER).join(&bug.id).join("shrunk.plan")
 }
 
-/// The first seed of range `number`.
-pub(super) fn range_from(number: u64) -> u64 {
-    FIRST + number * DISTANCE
+/// The first `count` seeds of range `number`.
+pub(super) fn range(number: u64, count: u64) -> Range<u64> {
+    let from = FIRST_SEED + number * DISTANCE;
+    from..from.saturating_add(count)
 }
 
 impl Record {

@@ -13,9 +13,56 @@ const HEAD: &str = "\
 
 Known bugs, most of them from Kafka and similar systems, each as a small patch under \
 `scenarios/museum`. They show that the
-simulator finds such bugs: `cargo sim museum NAME` plants one in a copy of the sources and runs \
-seeds until its check fails.
+simulator finds such bugs. One build holds them all: a copy of the sources has each patch behind \
+a switch, and the product's
+sources contain none of them.
+
+```sh
+cargo sim museum kip-101 --replay              # show the saved failure of one bug
+cargo sim museum kip-101 --cpu 90s --shrink    # find a new failure, and save it as a small plan
+cargo sim museum --cpu 90s                     # the first seed that finds each bug, and the rule
+cargo sim museum                               # measure the table below; it takes hours
+```
+
+A seed finds a bug only if it fails with the bug on, and passes every check with the bug off. \
+Searches use the nodes and the
+focus of the table. The table counts only failures of the bug's own check, and `--cpu` those of \
+any check; it needs Linux.
 An exhibit's `measured.json` says whether the unit tests of the changed crates pass with it, if that was tried.
+
+## Use the simulator directly
+
+`--build` prints the path of an optimised simulator. It runs as the plain one does until \
+`MILENA_BUG` names a bug, and
+refuses a name that it does not contain.
+
+```sh
+sim=$(cargo sim museum --build)                # target/museum/build/campaign/sim
+MILENA_BUG=kip-101 $sim run --nodes 3 --seeds 20
+MILENA_BUG=kip-101 $sim shrink FAILURE.plan
+MILENA_BUG=kip-101 $sim replay FAILURE.shrunk.plan
+```
+
+The commands that it suggests begin with `cargo sim`, which has no bugs; use `$sim` instead. A \
+later build compiles only the
+crates that have changed and those above them. `museum --no-build` uses the last build as it is.
+
+## Add a bug
+
+Make a folder with a `bug.toml` and a `bug.patch`, like those of another bug. A block of a patch \
+starts with `in FOLDER`, and its
+lines must stand in exactly one place there. A patch changes at most 15 lines, all in the bodies \
+of functions: each such
+function gets a second body, which runs while the bug is on. So a patch cannot change a \
+signature, a type, a constant, a
+`const fn` or a function that returns `impl Trait`.
+
+`cargo sim museum --check --at-most 0`, which CI runs, refuses a patch that does not fit, and \
+compiles nothing. `--check` alone
+also builds the museum, compares the hashes of ten seeds with those of the plain simulator, and \
+finds three bugs.
+
+## The bugs
 
 ";
 

@@ -13,11 +13,9 @@ use super::sample::{Mutant, Sample};
 use super::site::{Choice, Site, read_sites, rewrite};
 use super::{failed, lock, read, write};
 use crate::campaign::marks;
-use crate::museum::copy::{cargo_in, copy_with_changes, package_of, run};
+use crate::museum::copy::{add_switch, cargo_in, copy_with_changes, package_of, run};
 use crate::museum::sources;
 
-/// The file that gets the switch as a module.
-const SWITCH_HOME: &str = "src/base/types/src/lib.rs";
 /// The file beside the copy that names the simulator of the sample for which it was last built.
 const BUILT_FOR: &str = "built-for";
 
@@ -147,25 +145,13 @@ impl Builder {
             by_file.entry(&site.file).or_default().push(site);
         }
 
-        let home = read(&self.root.join(SWITCH_HOME))?;
-        let mut changes = BTreeMap::from([(SWITCH_HOME, with_switch(&home))]);
+        let mut changes = BTreeMap::new();
         for (file, sites) in by_file {
-            changes.insert(file, rewrite(&read(&self.root.join(file))?, &sites)?);
+            let rewritten = rewrite(&read(&self.root.join(file))?, &sites)?;
+            changes.insert(file.to_owned(), rewritten);
         }
 
-        let manifests: BTreeSet<String> = sites
-            .iter()
-            .map(|site| format!("{}/Cargo.toml", site.home()))
-            .collect();
-        for file in &manifests {
-            let manifest = read(&self.root.join(file))?;
-            if !manifest.contains("milena-types") {
-                changes.insert(
-                    file,
-                    manifest + "\n[dependencies.milena-types]\nworkspace = true\n",
-                );
-            }
-        }
+        add_switch(&self.root, &mut changes)?;
         copy_with_changes(&self.root, &self.tree(), &changes)
     }
 
@@ -250,14 +236,6 @@ impl Builder {
             .stdin(Stdio::null());
         command
     }
-}
-
-/// `source` with the module `mutant` at its end.
-pub(super) fn with_switch(source: &str) -> String {
-    format!(
-        "{source}\npub mod mutant {{\n{}}}\n",
-        include_str!("switch.rs")
-    )
 }
 
 /// The ids of the sites on the lines that the compiler's `error` names. If there are none, those in

@@ -22,6 +22,8 @@ use std::fmt::Display;
 use std::fs::{self, File};
 use std::path::Path;
 
+use crate::museum::copy::read;
+
 /// Creates `folder`, and keeps other processes out of it while the returned file is open.
 pub(crate) fn lock(folder: &Path, name: &str) -> Result<File, String> {
     let file = fs::create_dir_all(folder)
@@ -30,10 +32,6 @@ pub(crate) fn lock(folder: &Path, name: &str) -> Result<File, String> {
     file.try_lock()
         .map_err(|_| failed(folder, "another `sim mutants` is using it"))?;
     Ok(file)
-}
-
-fn read(file: &Path) -> Result<String, String> {
-    fs::read_to_string(file).map_err(|error| failed(file, error))
 }
 
 /// Replaces `file` in one step, so that an interruption cannot leave half of it.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::build::{blame, with_switch};
+use super::build::blame;
 use super::catalogue::{Test, measure};
 use super::changes::Changes;
 use super::exam::Exam;
@@ -19,7 +19,7 @@ use super::search::{Done, Job, Search};
 use super::site::{Choice, Site, read_sites, rewrite};
 use crate::campaign::marks::in_sources;
 use crate::campaign::{Broken, Report, Request, Settings, run_alone};
-use crate::museum::copy::run;
+use crate::museum::copy::{run, with_switch};
 
 const EXAMPLE: &str = "src/rules/example/src/lib.rs";
 

@@ -1,5 +1,5 @@
 //! Finds the sites of a file. Each comes with the text that turns its code into a call of the
-//! switch, `sim/src/mutants/switch.rs`, for which `$` stands.
+//! switch, `sim/src/museum/switch.rs`, for which `$` stands.
 //!
 //! Types are unknown here. So each change keeps the type of its code, and still evaluates every
 //! operand once and in order. No change adds a line.

@@ -1,13 +1,16 @@
-//! The switch that the site of each mutant calls. This file is no module of the simulator: it
-//! becomes `milena_types::mutant` in the copy, on which every mutated crate can depend.
+//! The switch of mutants and of planted bugs. This file is no module of the simulator: it becomes
+//! `milena_types::mutant` in a copy of the sources, on which every changed crate can depend.
 //!
-//! `MILENA_MUTANT` names the mutant that is on. `MILENA_MUTANT_LOG` names a file to which the sites
-//! report. They are not marks, because a mark is an event and would change the hash of the run.
+//! `MILENA_BUG` names the planted bug that is on, and `MILENA_MUTANT` the mutant.
+//! `MILENA_MUTANT_LOG` names a file to which the sites of mutants report. They are not marks,
+//! because a mark is an event and would change the hash of the run.
 
 use std::env;
 use std::fs::File;
 use std::io::{Cursor, Write};
 use std::sync::{LazyLock, Mutex};
+
+static PLANTED: LazyLock<Option<String>> = LazyLock::new(|| env::var("MILENA_BUG").ok());
 
 static ACTIVE: LazyLock<Option<u64>> = LazyLock::new(|| {
     let id = env::var("MILENA_MUTANT").ok()?;
@@ -27,6 +30,11 @@ const SITES_MAX: usize = 16_384;
 /// A hash table of the sites that were reached, and how often each mutant would have made a
 /// difference. It is not on the heap, since some tests count allocations.
 static DIFFERENCES: Mutex<[Option<(u64, u64)>; SITES_MAX]> = Mutex::new([None; SITES_MAX]);
+
+/// Whether the planted bug `name` is on.
+pub fn is_planted(name: &str) -> bool {
+    PLANTED.as_deref() == Some(name)
+}
 
 /// The switch of the mutant with this id.
 pub struct Switch(pub u64);
