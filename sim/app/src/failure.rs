@@ -10,12 +10,14 @@ use super::choice::PLAN_VARIABLE;
 use super::run::Outcome;
 use milena_sim_cluster::plan::{Machine, Plan};
 use milena_sim_cluster::run::DOUBLE_RUN;
-use milena_sim_cluster::view::{About, LINE_HEADER, Moment, View, page, short_line};
+use milena_sim_cluster::view::{About, LINE_HEADER, Layer, Moment, View, page, short_line};
 
 /// The rule that a run breaks if its virtual time stands still.
 const BLOCKED: &str = "blocked";
 /// The most ends of processes among the events of a failure.
 const ENDS_MAX: usize = 3;
+/// The most notes of the application among them.
+const NOTES_MAX: usize = 6;
 
 /// How a [`Simulation`](super::Simulation) has failed. As text, it says all that is needed to
 /// examine and replay it.
@@ -130,7 +132,7 @@ impl Failure {
             let mut about = About::of(result, &view, title, self.plan.clone(), version);
 
             if let Some(broken) = &mut about.broken {
-                broken.events = of_application(&view, &broken.events);
+                broken.events = of_application(&view, &broken.events, &self.message);
                 let line = |index: &usize| short_line(&view.moments[*index]);
                 self.events = broken.events.iter().map(line).collect();
             }
@@ -154,8 +156,8 @@ impl Failure {
 }
 
 /// The events of `evidence` that are not of brokers, with the last ends of the application's
-/// processes.
-fn of_application(view: &View, evidence: &[usize]) -> Vec<usize> {
+/// processes and the notes that the `message` of its check is about.
+fn of_application(view: &View, evidence: &[usize], message: &str) -> Vec<usize> {
     let machine = |name: &str| name.parse::<Machine>().ok();
     let is_outside_brokers =
         |index: &usize| !matches!(machine(&view.moments[*index].node), Some(Machine::Node(_)));
@@ -169,8 +171,38 @@ fn of_application(view: &View, evidence: &[usize]) -> Vec<usize> {
 
     let ends = (0..view.moments.len()).rev().filter(is_end).take(ENDS_MAX);
     let others = evidence.iter().copied().filter(is_outside_brokers);
-    let events: BTreeSet<usize> = others.chain(ends).collect();
+    let events: BTreeSet<usize> = others
+        .chain(ends)
+        .chain(notes_about(view, message))
+        .collect();
     events.into_iter().collect()
+}
+
+/// The last notes of the application that share a name such as `p4` with `message`. Both are the
+/// user's own text, so only their words can connect them.
+fn notes_about(view: &View, message: &str) -> Vec<usize> {
+    fn names(text: &str) -> BTreeSet<&str> {
+        let words = text.split(|letter: char| !letter.is_alphanumeric() && !"#-_".contains(letter));
+        let is_name =
+            |word: &&str| word.contains(char::is_numeric) && word.starts_with(char::is_alphabetic);
+        words.filter(is_name).collect()
+    }
+
+    let wanted = names(message);
+    let is_about = |index: &usize| {
+        let moment = &view.moments[*index];
+        let is_note = moment.layer == Layer::Story
+            && matches!(
+                moment.node.parse(),
+                Ok(Machine::Instance(..) | Machine::Client(_))
+            );
+        is_note && !names(&moment.detail).is_disjoint(&wanted)
+    };
+    (0..view.moments.len())
+        .rev()
+        .filter(is_about)
+        .take(NOTES_MAX)
+        .collect()
 }
 
 /// `sim/failures` in the target directory of the running test, which cargo marks as a cache.

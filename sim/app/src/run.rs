@@ -15,6 +15,7 @@ use super::draw::WARM_UP;
 use super::simulation::Program;
 use super::{Process, Simulation, escape};
 use milena_sim_cluster::cluster::Cluster;
+use milena_sim_cluster::facts;
 use milena_sim_cluster::fingerprint::fingerprint;
 use milena_sim_cluster::logs::keep_logs;
 use milena_sim_cluster::plan::{Fault, Plan, ServiceKind};
@@ -214,7 +215,7 @@ impl<S: Send + Sync + 'static> Run<S> {
         // by then the faults of the last moment have begun
         let repair = cluster.plan().safety() + Duration::from_millis(1);
         world.sleep_until(repair).await;
-        world.note("heal", "");
+        facts::note_repair(world);
         cluster.heal();
         cluster.power_on_all();
 
@@ -257,8 +258,7 @@ impl<S: Send + Sync + 'static> Run<S> {
         let start = move |fault: Fault| {
             let target = cluster.clone();
             cluster.spawn("fault", async move {
-                let world = &target.world;
-                world.note("fault", format_args!("{}{}", fault.kind, fault.args));
+                facts::note_fault(&target.world, &fault);
                 fault.act(&target).await;
             });
         };

@@ -1,4 +1,5 @@
-//! Adds what nodes log with `tracing` to the events of the run. Logs must not change the run.
+//! Adds what nodes log with `tracing`, and the steps that they show, to the events of the run.
+//! Neither must change the run.
 
 use std::fmt::{self, Write};
 use std::sync::OnceLock;
@@ -9,8 +10,10 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::subscriber::{DefaultGuard, NoSubscriber};
 use tracing::{Dispatch, Event, Level, Metadata, Subscriber};
 
+use crate::facts::{self, ClusterFact};
+
 /// Adds what this thread logs at `level` and above to the list of events, until the guard is
-/// dropped.
+/// dropped. The steps of replicas and logs are added as well.
 pub fn keep_logs(world: &World, level: Level) -> DefaultGuard {
     // `tracing` caches whether any thread wants an event. If a thread without a subscriber reaches
     // the event first, the only subscriber would miss it. A second subscriber makes `tracing` ask
@@ -18,6 +21,7 @@ pub fn keep_logs(world: &World, level: Level) -> DefaultGuard {
     static SECOND_SUBSCRIBER: OnceLock<Dispatch> = OnceLock::new();
     SECOND_SUBSCRIBER.get_or_init(|| Dispatch::new(NoSubscriber::default()));
 
+    facts::listen(world);
     tracing::subscriber::set_default(EventLogger {
         world: world.clone(),
         level,
@@ -61,6 +65,18 @@ impl Subscriber for EventLogger {
             let line = format!("{}{}", text.message, text.fields);
             (line, Data::Logged(target))
         });
+
+        let level = match *event.metadata().level() {
+            Level::ERROR => facts::Level::Error,
+            Level::WARN => facts::Level::Warn,
+            Level::INFO => facts::Level::Info,
+            _ => return,
+        };
+        self.world.describe(|| ClusterFact::Logged {
+            level,
+            message: text.message,
+            partition: text.partition,
+        });
     }
 
     fn enter(&self, _: &Id) {}
@@ -72,10 +88,16 @@ impl Subscriber for EventLogger {
 struct Text {
     message: String,
     fields: String,
+    /// The value of the field that names a partition or its log.
+    partition: Option<String>,
 }
 
 impl Visit for Text {
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
+        if matches!(field.name(), "partition" | "log") {
+            self.partition = Some(format!("{value:?}"));
+        }
+
         // writing to a string cannot fail
         let _ = match field.name() {
             "message" => write!(self.message, "{value:?}"),

@@ -12,7 +12,7 @@ use super::program;
 use crate::campaign::{Report, save_failure};
 use crate::plan::Plan;
 use crate::run::{How, execute};
-use crate::view::{Explanation, MESSAGE_CHARS_MAX, View, brief, promise_of};
+use crate::view::{Explanation, MESSAGE_CHARS_MAX, Story, brief, promise_of};
 
 /// The most events of a run that a campaign repeats to explain it. All of them are then in memory.
 const EXPLAINED_EVENTS_MAX: u64 = 3_000_000;
@@ -82,8 +82,8 @@ fn explain(failed: &Failed) -> Option<String> {
     };
     let plan: Plan = failed.plan.parse().ok()?;
     let outcome = execute(plan, &how);
-    let view = View::of(&outcome.result.trace);
-    let explanation = Explanation::of(&view, outcome.result.failure.as_ref()?);
+    let failure = outcome.result.failure.as_ref()?;
+    let story = Story::of(&outcome.result.trace, Some(failure));
 
     let sim = program();
     let file = file.display();
@@ -93,8 +93,8 @@ fn explain(failed: &Failed) -> Option<String> {
         format!(" --only {rule}")
     };
     Some(format!(
-        "seed {seed} broke {rule}\n{}\n  {sim} replay {file}{only}\n  {sim} shrink {file}",
-        explanation.text(&view)
+        "seed {seed} broke {rule}\n{story}{}\n  {sim} replay {file}{only}\n  {sim} shrink {file}",
+        Explanation::without_events(failure).summary()
     ))
 }
 

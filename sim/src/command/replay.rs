@@ -1,11 +1,11 @@
-//! `sim replay`: runs a plan again and shows it on one screen, as lines in fixed columns, step by
-//! step, or as a page, with the nodes' logs and the cause of each event.
+//! `sim replay`: runs a plan again and shows it as a story, as a table of events, step by step, or
+//! as a page, with the nodes' logs and the cause of each event.
 
 use std::io::{BufWriter, Write, stdin, stdout};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use milena_world::RunResult;
+use milena_world::{Failure, RunResult};
 use tracing::Level;
 
 use super::drawing::Drawing;
@@ -18,18 +18,20 @@ use crate::plan_file::SavedPlan;
 use crate::run::{How, Outcome, execute};
 use crate::scenario::{self, Scenario};
 use crate::view::{
-    About, Explanation, Filter, LINE_HEADER, Layer, LogLevels, View, browser, line, page, picture,
-    step,
+    About, Explanation, Filter, LINE_HEADER, Layer, LogLevels, Story, View, browser, line, page,
+    picture, step,
 };
 
 const EXAMPLES: &str = "\
 Examples:
-  cargo sim replay 42                                 an outline, or the failure explained
+  cargo sim replay 42                                 what happened, in about twenty sentences
+  cargo sim replay 42 --step                          one sentence at a time
+  cargo sim replay 42 --events                        the main events as a table
   cargo sim replay 42 --kind story                    all operations of clients, and faults
   cargo sim replay 42 --kind wire --node n1 --topic t0-1
   cargo sim replay 42 --kind all --since 3.2s --until 3.3s
   cargo sim replay 42 --why 104233                    what led to this event
-  cargo sim replay 42 --step                          one event at a time
+  cargo sim replay 42 --step --events                 one event at a time
   cargo sim replay 42 --log n1=debug                  with the node's log
   cargo sim replay 42 --nodes 3                       in a cluster of three nodes
   cargo sim replay 42 --focus groups                  as in `run --focus groups`
@@ -50,6 +52,9 @@ pub(super) struct Replay {
     seed: Option<u64>,
     #[command(flatten)]
     drawing: Drawing,
+    /// Show a table of events instead of the story. Each option that selects events does so too.
+    #[arg(long, conflicts_with = "html")]
+    events: bool,
     /// Only events on these nodes: n1, c0, world.
     #[arg(long, value_delimiter = ',')]
     node: Vec<String>,
@@ -72,7 +77,7 @@ pub(super) struct Replay {
     /// Log levels of nodes: debug, or n1=debug,warn [default: warn]
     #[arg(long, value_name = "LEVELS")]
     log: Option<LogLevels>,
-    /// Show one event at a time: n, p, a number, w for why.
+    /// Show one sentence or event at a time: n, p, a number, w for why.
     #[arg(long, conflicts_with = "html")]
     step: bool,
     /// Show only what led to the event of this step.
@@ -152,6 +157,20 @@ struct Replayed<'a> {
     /// Lines about the whole run.
     totals: Vec<String>,
     has_passed: bool,
+}
+
+impl Replayed<'_> {
+    fn story(&self) -> Story {
+        Story::of(&self.result.trace, self.result.failure.as_ref())
+    }
+
+    /// The failure with the events that its story tells.
+    fn explanation(&self, failure: &Failure) -> Explanation {
+        Explanation {
+            events: self.story().events(),
+            ..Explanation::without_events(failure)
+        }
+    }
 }
 
 /// Where the output stops.
@@ -280,13 +299,18 @@ fn replay_scenario(
 
 /// Shows the run as a page or as text.
 fn present(replay: &Replay, run: &Replayed) -> Result<(), Problem> {
-    let view = View::of(&run.result.trace);
     let Some(file) = &replay.html else {
+        // Standard output is buffered by lines, which is what stepping needs.
+        if replay.step {
+            return check_written(show(replay, run, &mut stdout().lock()));
+        }
+
         let mut out = BufWriter::new(stdout().lock());
-        check_written(show(replay, run, &view, &mut out))?;
+        check_written(show(replay, run, &mut out))?;
         return check_written(out.flush());
     };
 
+    let view = View::of(&run.result.trace);
     let title = run.title.clone();
     let about = About {
         stall: run.longest_stall,
@@ -324,7 +348,16 @@ pub(super) fn write_page(
     Ok(())
 }
 
-fn show(replay: &Replay, run: &Replayed, view: &View, out: &mut impl Write) -> std::io::Result<()> {
+fn show(replay: &Replay, run: &Replayed, out: &mut impl Write) -> std::io::Result<()> {
+    let wants_story = !replay.events && !replay.selects_events() && replay.why.is_none();
+    if wants_story && !replay.step {
+        return tell(replay, run, out);
+    }
+
+    let view = &View::of(&run.result.trace);
+    if wants_story {
+        return run.story().step(view, stdin().lock(), out);
+    }
     if let Some(wanted) = replay.why {
         return why(view, wanted, out);
     }
@@ -365,16 +398,27 @@ fn show(replay: &Replay, run: &Replayed, view: &View, out: &mut impl Write) -> s
 
     write!(out, "{}", comment(&run.totals.join("\n")))?;
     match &run.result.failure {
-        Some(failure) => {
-            let explanation = Explanation::of(view, failure).text(view);
-            write!(out, "{}", comment(&explanation))
-        }
+        Some(failure) => write!(out, "{}", comment(&run.explanation(failure).text(view))),
         None if run.has_passed => writeln!(out, "# nothing was broken"),
         None => Ok(()),
     }
 }
 
-/// Prints the explanation of the run's failure, or an outline if there is none.
+/// Prints the story of the run, and the promise that it has broken.
+fn tell(replay: &Replay, run: &Replayed, out: &mut impl Write) -> std::io::Result<()> {
+    writeln!(out, "{}", run.story())?;
+    if let Some(failure) = &run.result.failure {
+        writeln!(out, "{}", Explanation::without_events(failure).summary())?;
+    }
+    footer(
+        replay,
+        run,
+        "--step to walk through it, --html OUT for a page, --events for a table",
+        out,
+    )
+}
+
+/// Prints the events of the run's failure, or an outline if there is none.
 fn one_screen(
     replay: &Replay,
     run: &Replayed,
@@ -382,16 +426,22 @@ fn one_screen(
     out: &mut impl Write,
 ) -> std::io::Result<()> {
     match &run.result.failure {
-        Some(failure) => writeln!(out, "{}", Explanation::of(view, failure).text(view))?,
+        Some(failure) => writeln!(out, "{}", run.explanation(failure).text(view))?,
         None => writeln!(out, "{}", view.outline(OUTLINE_EVENTS_MAX))?,
     }
 
+    let options = "--kind story for all operations and faults, --why STEP for the causes of one, --html OUT for a page";
+    footer(replay, run, options, out)
+}
+
+fn footer(
+    replay: &Replay,
+    run: &Replayed,
+    options: &str,
+    out: &mut impl Write,
+) -> std::io::Result<()> {
     writeln!(out, "# {}", replay.command())?;
-    writeln!(
-        out,
-        "# add --kind story for all operations and faults, --why STEP for the causes of one, \
-         --html OUT for a page"
-    )?;
+    writeln!(out, "# add {options}")?;
     if run.has_passed {
         write!(out, "{}", comment(&run.totals.join("\n")))?;
         writeln!(out, "# nothing was broken")?;

@@ -17,10 +17,11 @@ use milena_wire::messages::delete_records_request::{
 };
 use milena_world::Node;
 
-use super::cluster::{Failed, Output, ScenarioCluster, TIMEOUT, note, partition};
+use super::cluster::{Failed, Output, ScenarioCluster, TIMEOUT, partition};
 use super::nodes::REPLICAS_USUAL;
 use super::records::{Pending, short};
 use super::words::Command;
+use crate::facts::{Operation, note_operation};
 
 const CLIENT: &str = "c1";
 /// The longest value.
@@ -322,7 +323,8 @@ async fn send_all(
         outcome,
     } in records
     {
-        note(&node, &format!("send {label} to {tp}"));
+        let sending = Operation::on(&tp, None).sending(&label);
+        note_operation(&node, &format!("send {label} to {tp}"), sending);
         let taken = producer.send(record).await;
 
         let node = node.clone();
@@ -343,7 +345,8 @@ async fn send_all(
                 Ok(_) => format!("acknowledged {label}"),
                 Err(error) => format!("failed {label}: {error}"),
             };
-            note(&node, &text);
+            let offset = ended.as_ref().ok().and_then(|delivered| delivered.offset);
+            note_operation(&node, &text, Operation::on(&tp, offset).ending(&label));
             *outcome.lock().expect("no holder of this lock panics") = Some(ended);
         }));
     }
@@ -420,9 +423,10 @@ pub(super) async fn fetch(cluster: &mut ScenarioCluster, command: &Command) -> O
     let count = fetched.records.len();
     let next = fetched.next_offset;
     let mark = fetched.high_watermark.offset();
-    note(
+    note_operation(
         &node,
         &format!("fetched {tp}@{from}: {count} to {next}, hw {mark}"),
+        Operation::on(&tp, Some(from)),
     );
 
     let mut lines: Vec<String> = Vec::new();

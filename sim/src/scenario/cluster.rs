@@ -9,7 +9,7 @@ use milena_broker::Broker;
 use milena_client::{Acks, Client, ClientConfig, HostPort, Producer, ProducerConfig};
 use milena_config::{ConfigError, Origin, ServerConfig, Setting, Settings, parse_properties};
 use milena_types::{LeaderEpoch, NodeId, Offset, PartitionIndex, TopicName, TopicPartition};
-use milena_world::{DiskControl, Node, World, digest};
+use milena_world::{DiskControl, Node, World};
 
 use super::orders::Application;
 use super::premises;
@@ -298,12 +298,6 @@ impl ScenarioCluster {
         self.servers.insert(server.member.node.name(), server);
         Ok(())
     }
-}
-
-/// Notes an operation of a client or its result, in the same words as workloads, which views of a
-/// run rely on.
-pub(super) fn note(client: &Node, text: &str) {
-    client.note("op", digest(text.as_bytes()), || text.to_owned());
 }
 
 impl Server {

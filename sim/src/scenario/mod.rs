@@ -78,6 +78,9 @@ pub fn play_with(scenario: &Scenario, prepare: fn(&World)) -> Played {
         for command in commands {
             world.note("scenario", command.to_string());
             let output = verbs::act(&mut cluster, &command).await;
+            if let Err(cluster::Failed(what)) = &output {
+                crate::facts::note_untrue(&world, &format!("The line `{command}` fails: {what}."));
+            }
             outputs_of_run
                 .lock()
                 .expect("no holder of this lock panics")

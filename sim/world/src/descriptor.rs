@@ -3,6 +3,7 @@
 
 use std::io;
 
+use crate::fact::WorldFact;
 use crate::port::Port;
 use crate::state::State;
 
@@ -27,6 +28,7 @@ impl State {
         self.note(port.node, "no-descriptor", &[limit as u64], || {
             format!("the limit is {limit}")
         });
+        self.describe(|| WorldFact::NoDescriptor);
         Err(io::Error::from_raw_os_error(EMFILE))
     }
 

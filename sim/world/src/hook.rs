@@ -4,12 +4,14 @@
 use std::any::Any;
 use std::cell::RefCell;
 use std::rc::Rc;
+use std::thread::LocalKey;
 
 use milena_probe::Hook;
 use milena_runtime::sync::oneshot;
 
 use crate::cost::Charge;
 use crate::entropy::{Ratio, Salt};
+use crate::fact::WorldFact;
 use crate::node::Node;
 use crate::state::DRIVER;
 use crate::trace::digest;
@@ -24,6 +26,7 @@ type Auditor = Box<dyn FnMut(&Node, &dyn Any, &dyn Any)>;
 thread_local! {
     /// Every run has a thread of its own.
     static AUDITOR: RefCell<Option<Auditor>> = const { RefCell::new(None) };
+    static LISTENER: RefCell<Option<Auditor>> = const { RefCell::new(None) };
 }
 
 impl World {
@@ -45,6 +48,12 @@ impl World {
             Some(earlier) if !indexes.contains(&node.index()) => earlier(node, state, step),
             _ => auditor(node, state, step),
         });
+    }
+
+    /// Passes each `tell!` of this run to `listener`, and each `audit!` before its auditor gets it.
+    /// It must not change the run, so it does not make a run audited that has no auditor.
+    pub fn set_listener(&self, listener: impl FnMut(&Node, &dyn Any, &dyn Any) + 'static) {
+        LISTENER.set(Some(Box::new(listener)));
     }
 
     /// Waits until a node reaches the mark `name`, and returns that node before virtual time goes
@@ -107,6 +116,7 @@ impl Hook for Probe {
         state.note(DRIVER, "mark", &[digest(name.as_bytes())], || {
             name.to_owned()
         });
+        state.describe(|| WorldFact::Marked(name.to_owned()));
     }
 
     fn buggify(&self, name: &'static str) -> bool {
@@ -114,6 +124,9 @@ impl Hook for Probe {
         let fires = state.marks.fires(name);
         let hashed = [digest(name.as_bytes()), u64::from(fires)];
         state.note(DRIVER, "buggify", &hashed, || format!("{name} {fires}"));
+        if fires {
+            state.describe(|| WorldFact::Buggified(name.to_owned()));
+        }
         fires
     }
 
@@ -127,16 +140,32 @@ impl Hook for Probe {
     }
 
     fn audit(&self, state: &dyn Any, step: &dyn Any) {
-        let Some(mut auditor) = AUDITOR.take() else {
+        self.pass_to(&LISTENER, state, step);
+        self.pass_to(&AUDITOR, state, step);
+    }
+
+    fn tell(&self, state: &dyn Any, step: &dyn Any) {
+        self.pass_to(&LISTENER, state, step);
+    }
+}
+
+impl Probe {
+    fn pass_to(
+        &self,
+        slot: &'static LocalKey<RefCell<Option<Auditor>>>,
+        state: &dyn Any,
+        step: &dyn Any,
+    ) {
+        let Some(mut receiver) = slot.take() else {
             return;
         };
         let index = self.0.lock().turn_of;
 
         let _charge = Charge::nobody();
         milena_probe::install(None);
-        auditor(&Node::new(self.0.clone(), index), state, step);
+        receiver(&Node::new(self.0.clone(), index), state, step);
         install(&self.0);
-        AUDITOR.set(Some(auditor));
+        slot.set(Some(receiver));
     }
 }
 
@@ -148,5 +177,6 @@ pub(crate) fn install(world: &World) {
 /// Disconnects this thread's probes.
 pub(crate) fn remove() {
     AUDITOR.take();
+    LISTENER.take();
     milena_probe::install(None);
 }

@@ -46,6 +46,7 @@ mod disk;
 mod double;
 mod entropy;
 mod executor;
+mod fact;
 mod failure;
 mod hold;
 mod hook;
@@ -70,6 +71,9 @@ pub use crash_disk::CrashDisk;
 pub use disk::DiskControl;
 pub use double::{Divergence, double_run, double_run_with};
 pub use entropy::{Ratio, Salt, Stream};
+pub use fact::{
+    Closing, ConnectionEnd, DiskAction, DiskChange, DiskError, Fact, LinkState, WorldFact, fact_of,
+};
 pub use failure::{Failure, without_build_paths};
 pub use hold::Hold;
 pub use net::{CONNECT_TIMEOUT_NS, Frame, SEND_FILE_CHUNK, Side, Tap};
@@ -84,7 +88,9 @@ pub use state::network::connection::GIVE_UP_NS;
 pub use state::network::link::Link;
 pub use state::network::{NetStats, NodeFaults};
 pub use stepped::SteppedWorld;
-pub use trace::{Data, Difference, EVENTS_MAX, Event, digest, digest_of, first_difference, mix};
+pub use trace::{
+    Data, Difference, EVENTS_MAX, Event, FACT, digest, digest_of, first_difference, mix,
+};
 pub use volume::device::{DiskPrices, DiskUsage};
 pub use volume::faults::{DiskEffect, DiskFault, DiskOp, DiskProfile, DiskStats, Loss, When};
 pub use volume::file_kind::FileKind;

@@ -15,6 +15,7 @@ use crate::cost::{self, Cost};
 use crate::disk::DiskControl;
 use crate::entropy::Salt;
 use crate::executor::{nanos, now_ns};
+use crate::fact::WorldFact;
 use crate::port::Port;
 use crate::state::DRIVER;
 use crate::state::machine::{NodeState, Start};
@@ -139,6 +140,11 @@ impl Node {
         self.index
     }
 
+    /// The world that it is part of.
+    pub fn world(&self) -> &World {
+        &self.world
+    }
+
     /// Its name, which is also its host name.
     pub fn name(&self) -> String {
         self.world.lock().nodes[self.index].name.to_string()
@@ -229,6 +235,7 @@ impl Node {
         state.note(self.index, "boot", &[incarnation], || {
             format!("incarnation {incarnation}")
         });
+        state.describe(|| WorldFact::Booted);
         incarnation
     }
 
@@ -256,6 +263,7 @@ impl Node {
         }
 
         state.note(self.index, "kill", &[], String::new);
+        state.describe(|| WorldFact::Killed);
         state.nodes[self.index].stats.kills += 1;
         let tasks = state.process_dies(self.index);
         let woken = state.network_process_died(self.index);
@@ -273,6 +281,7 @@ impl Node {
         }
 
         state.note(self.index, "power-loss", &[], String::new);
+        state.describe(|| WorldFact::PowerLost);
         state.nodes[self.index].stats.power_losses += 1;
         let tasks = state.process_dies(self.index);
         state.nodes[self.index].powered = false;
@@ -292,6 +301,7 @@ impl Node {
             node.paused = true;
             node.stats.pauses += 1;
             state.note(self.index, "pause", &[], String::new);
+            state.describe(|| WorldFact::Paused);
         }
     }
 
@@ -303,6 +313,7 @@ impl Node {
             node.paused = false;
             let parked = std::mem::take(&mut node.parked);
             state.note(self.index, "resume", &[], String::new);
+            state.describe(|| WorldFact::Resumed);
             drop(state);
             parked.into_iter().for_each(Waker::wake);
         }
@@ -445,6 +456,7 @@ impl Node {
         state.note(self.index, "wall-jump", &[by_ms as u64], || {
             format!("{by_ms} ms")
         });
+        state.describe(|| WorldFact::ClockJumped(by_ms));
     }
 
     /// The sum of all jumps of the wall clock in milliseconds.

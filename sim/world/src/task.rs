@@ -12,6 +12,7 @@ use milena_runtime::{BoxFuture, Lane, Task, TaskHandle};
 
 use crate::cost::{Charge, Payer};
 use crate::executor::{self, now_ns};
+use crate::fact::WorldFact;
 use crate::failure::{Failure, last_panic};
 use crate::state::slot::Slot;
 use crate::state::threads::Thread;
@@ -232,6 +233,10 @@ pub(crate) fn spawn(
     state.next_task += 1;
     let number = state.next_task;
     state.note(node, "spawn", &[number], || format!("task {number} {name}"));
+    state.describe(|| WorldFact::Spawned {
+        task: number,
+        name: name.to_owned(),
+    });
     state.nodes[node].tasks.insert(number, slot.clone());
     let recorded = state.trace.records();
     drop(state);

@@ -14,6 +14,9 @@ use bytes::Bytes;
 /// The most events in a list. The hash continues after that.
 pub const EVENTS_MAX: usize = 5_000_000;
 
+/// The kind of the entries of a list that hold facts.
+pub const FACT: &str = "fact";
+
 /// An event.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Event {
@@ -257,6 +260,22 @@ impl Trace {
         reported: impl FnOnce() -> (String, Data),
     ) {
         self.keep(at_ns, node, kind, last_event(), reported);
+    }
+
+    /// Adds a fact of the type `name` about the last event. No later event has it as its cause.
+    pub(crate) fn describe(&mut self, name: &str, fact: Bytes) {
+        if let Some(list) = self.list.as_mut().filter(|list| list.len() < EVENTS_MAX)
+            && let Some(last) = list.last()
+        {
+            list.push(Event {
+                node: last.node.clone(),
+                kind: FACT,
+                detail: name.to_owned(),
+                cause: None,
+                data: Data::Bytes(fact),
+                ..*last
+            });
+        }
     }
 
     /// Attaches data to the last event of the list.

@@ -10,6 +10,7 @@ use std::time::Duration;
 use crate::cost::Charge;
 use crate::entropy::{Ratio, Salt, Stream};
 use crate::executor::{Delay, nanos, now_ns};
+use crate::fact::Fact;
 use crate::failure::Failure;
 use crate::options::Options;
 use crate::state::{DRIVER, State};
@@ -90,6 +91,20 @@ impl World {
             state
                 .trace
                 .annotate(now_ns(), &state.nodes[state.turn_of].name, kind, reported);
+        }
+    }
+
+    /// Whether the run keeps a list of its events.
+    pub fn is_recorded(&self) -> bool {
+        self.lock().trace.records()
+    }
+
+    /// Describes the event that was noted or annotated last. `fact` runs only in a recorded run.
+    pub fn describe<F: Fact>(&self, fact: impl FnOnce() -> F) {
+        if self.is_recorded() {
+            let _charge = Charge::nobody();
+            let fact = fact();
+            self.lock().describe(|| fact);
         }
     }
 

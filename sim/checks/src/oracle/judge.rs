@@ -16,6 +16,7 @@ use super::state::{AUDIT, Audit};
 use super::storage::acknowledged_lost;
 use super::{ORACLES, Oracle, Rule};
 use crate::cluster::{Cluster, CoordinatorAudit};
+use crate::facts::note_observation;
 use crate::observation::{Observation, Observer, OfCompanion, OfMetadata, Rot, Stall};
 use crate::plan::{Damage, Plan};
 
@@ -260,7 +261,7 @@ impl Judge {
     /// Takes an observation made on `node`.
     pub fn observe(&self, node: &Node, seen: &Observation) {
         if seen.is_traced() {
-            node.note("op", seen.digest(), || seen.to_string());
+            note_observation(node, seen);
         }
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
         counts.count(seen);

@@ -102,7 +102,7 @@ pub(super) async fn repair_and_check(
 ) {
     let cluster = &context.cluster;
     let world = &cluster.world;
-    world.note("heal", "");
+    crate::facts::note_repair(world);
     cluster.heal();
     world.stop_site(HEARTBEAT_LEFT_OUT);
     context.progress.end_producers();

@@ -2,6 +2,7 @@
 
 use milena_runtime::Lane;
 
+use crate::facts;
 use crate::plan::drills::OF_OPERATORS;
 use crate::plan::{Act, Fault, Plan};
 use crate::workload::operation::strain;
@@ -16,8 +17,7 @@ pub(super) fn start_faults(context: &RunContext, plan: &Plan) {
 
 fn start_fault(context: RunContext, fault: Fault) {
     context.cluster.clone().spawn("fault", async move {
-        let world = &context.cluster.world;
-        world.note("fault", format_args!("{}{}", fault.kind, fault.args));
+        facts::note_fault(&context.cluster.world, &fault);
         context.inject(&fault).await;
     });
 }
@@ -42,8 +42,7 @@ fn start_act(context: RunContext, act: Act) {
     };
 
     drop(runtime.clone().spawn(Lane::Data, "act", async move {
-        let world = &context.cluster.world;
-        world.note("act", format_args!("{}{}", act.kind, act.args));
+        facts::note_act(&context.cluster.world, &act);
         perform(&act, &context, &runtime).await;
     }));
 }

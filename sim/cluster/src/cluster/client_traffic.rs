@@ -223,10 +223,10 @@ fn is_deposed(broker: NodeId, own: &Image, newest: &Image) -> bool {
 }
 
 /// Finds the errors in the body of a response of this API and version.
-type ErrorReader = fn(ApiKey, i16, &Bytes) -> Option<Vec<ErrorCode>>;
+pub(crate) type ErrorReader = fn(ApiKey, i16, &Bytes) -> Option<Vec<ErrorCode>>;
 
 /// The reader for each API.
-fn error_readers() -> BTreeMap<ApiKey, ErrorReader> {
+pub(crate) fn error_readers() -> BTreeMap<ApiKey, ErrorReader> {
     struct Responses(BTreeMap<ApiKey, ErrorReader>);
 
     impl MessageVisitor for Responses {

@@ -15,6 +15,7 @@ use milena_world::{World, digest};
 
 use super::partition_changes::PartitionChanges;
 use super::topic_history::TopicHistory;
+use crate::facts::{self, ClusterFact};
 use crate::observation::{Observation, OfMetadata, OfVoter};
 
 /// Everything that was read. Clones share it.
@@ -74,7 +75,14 @@ impl MetadataReader {
 
                 match event {
                     MetaEvent::Leadership(leadership) if leadership.is_self => {
-                        led = Some(leadership.epoch)
+                        led = Some(leadership.epoch);
+                        let epoch = leadership.epoch.get();
+                        facts::annotate(
+                            &world,
+                            "controls",
+                            format!("epoch {epoch}"),
+                            ClusterFact::Controls(epoch),
+                        );
                     }
                     MetaEvent::Committed { epoch, .. } => {
                         let led = led.filter(|led| *led == epoch);
@@ -92,7 +100,7 @@ impl MetadataReader {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Notes new decisions about partitions.
+    /// Notes new decisions of the controller.
     fn note_new(&self, event: &MetaEvent, world: &World) {
         let MetaEvent::Committed {
             base_offset,
@@ -109,9 +117,7 @@ impl MetadataReader {
         }
 
         for record in records {
-            if let Some(line) = history.changes.report(record) {
-                world.note("op", line);
-            }
+            history.changes.note(record, world);
         }
     }
 

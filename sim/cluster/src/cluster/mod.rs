@@ -5,7 +5,7 @@
 
 mod bucket;
 mod by_hand;
-mod client_traffic;
+pub(crate) mod client_traffic;
 mod coordinator_audit;
 mod durable_record;
 mod inspect;
@@ -41,6 +41,7 @@ use milena_runtime::{Runtime, select};
 use milena_types::{DirectoryId, ErrorCode, LeaderEpoch, NodeId, Offset, Uuid};
 use milena_world::{DiskControl, Node, World, start};
 
+use crate::facts::ClusterFact;
 use crate::observation::{Observation, Observer, OfMetadata, Payload};
 use crate::plan::{CONTROLLER_PORT, Machine, Plan, PlanPartition};
 use client_traffic::ClientTraffic;
@@ -670,6 +671,11 @@ impl Cluster {
         let name = self.node.name();
         self.world
             .note("serves", format_args!("{name} {incarnation}"));
+        let id = self.node_id().get();
+        self.world.describe(|| ClusterFact::Serves {
+            name: name.clone(),
+            id,
+        });
 
         let reason = select! {
             reason = node.failed() => Some(reason),
@@ -834,6 +840,10 @@ impl Cluster {
     /// Records why the node ended, and reports it if no fault of a disk explains it.
     fn ended(&self, reason: String) {
         self.world.note("ended", &reason);
+        self.world.describe(|| ClusterFact::Ended {
+            name: self.node.name(),
+            failure: (reason != STOPPED).then(|| reason.clone()),
+        });
 
         if reason != STOPPED && !self.has_disk_faults() && self.plan.is_within_promises() {
             // no client and no clock may end a node

@@ -1,10 +1,13 @@
-//! Describes the controller's decisions about partitions, for readers of a run.
+//! Describes the controller's decisions, for readers of a run.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use milena_types::Uuid;
 use milena_wire::metadata_record::MetadataRecord;
+use milena_world::{Data, World};
+
+use crate::facts::{self, ClusterFact};
 
 /// The leader in a change that leaves the leader as it is.
 const NO_LEADER_CHANGE: i32 = -2;
@@ -14,8 +17,25 @@ const NO_LEADER_CHANGE: i32 = -2;
 pub(super) struct PartitionChanges(BTreeMap<Uuid, String>);
 
 impl PartitionChanges {
+    /// Notes a record of the metadata log that is read for the first time.
+    pub(super) fn note(&mut self, record: &MetadataRecord, world: &World) {
+        let line = self.report(record);
+        if let Some(line) = &line {
+            world.note("op", line);
+        }
+
+        if world.is_recorded()
+            && let Some(change) = facts::change_of(record, &self.0)
+        {
+            if line.is_none() {
+                world.annotate("metadata", || (format!("{change:?}"), Data::Nothing));
+            }
+            world.describe(|| ClusterFact::Metadata(change));
+        }
+    }
+
     /// The text for `record` if it is about a partition: all of a new one, or what changes.
-    pub(super) fn report(&mut self, record: &MetadataRecord) -> Option<String> {
+    fn report(&mut self, record: &MetadataRecord) -> Option<String> {
         match record {
             MetadataRecord::Topic(topic) => {
                 self.0.insert(topic.topic_id, topic.name.to_string());

@@ -18,6 +18,7 @@ use milena_runtime::{BoxFuture, Runtime};
 use milena_world::start;
 
 use super::{Cluster, RESTART, STOPPED};
+use crate::facts::ClusterFact;
 use crate::plan::{Fault, Machine, ServiceKind};
 
 /// The main task of each process of an instance.
@@ -98,8 +99,13 @@ impl Cluster {
             let name = name.clone();
             async move {
                 let reason = process.await.err();
+                let failure = reason.clone();
                 let reason = reason.as_deref().unwrap_or(STOPPED);
                 world.note("ended", format_args!("{name}: {reason}"));
+                world.describe(|| ClusterFact::Ended {
+                    name: name.to_string(),
+                    failure,
+                });
             }
         }));
     }

@@ -17,7 +17,7 @@ struct Focus<'v> {
 
 impl<'v> Focus<'v> {
     fn learn(&mut self, moment: &'v Moment) {
-        if self.partition.is_empty() && super::read::partition_in(&moment.subject).is_some() {
+        if self.partition.is_empty() && super::read::is_partition(&moment.subject) {
             self.partition = &moment.subject;
             self.offset = moment.offsets.map(|(first, _)| first);
         }

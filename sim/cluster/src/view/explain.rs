@@ -25,26 +25,30 @@ pub struct Explanation {
 impl Explanation {
     /// Explains the failure of the run in `view`.
     pub fn of(view: &View, failure: &Failure) -> Explanation {
-        let (promise, events) = match failure {
-            Failure::Oracle {
-                oracle, message, ..
-            } => {
-                let promise = promise_of(oracle).unwrap_or("The check passes");
-                (promise, view.evidence(&brief(message, MESSAGE_CHARS_MAX)))
-            }
-            Failure::Panic { .. } => (
-                "No task panics, and every invariant in the code holds",
-                view.last_causes(),
-            ),
+        let events = match failure {
+            Failure::Oracle { .. } => view.evidence(),
+            _ => view.last_causes(),
+        };
+        Explanation {
+            events,
+            ..Explanation::without_events(failure)
+        }
+    }
+
+    /// Only what was promised, and what has happened instead.
+    pub fn without_events(failure: &Failure) -> Explanation {
+        let promise = match failure {
+            Failure::Oracle { oracle, .. } => promise_of(oracle).unwrap_or("The check passes"),
+            Failure::Panic { .. } => "No task panics, and every invariant in the code holds",
             Failure::Deadlock { .. } | Failure::TimeLimit { .. } | Failure::PollLimit { .. } => {
-                ("Every run comes to its end", view.last_causes())
+                "Every run comes to its end"
             }
         };
 
         Explanation {
             promise,
             message: brief(&failure.to_string(), MESSAGE_CHARS_MAX),
-            events,
+            events: Vec::new(),
         }
     }
 

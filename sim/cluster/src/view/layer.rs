@@ -69,7 +69,8 @@ pub(super) fn layer_of(kind: &str) -> Layer {
         | "disk-heal" | "disk-stall" | "disk-go" | "disk-size" | "disk-speed" | "disk-rot"
         | "disk-evict" | "disk-new" | "disk-plant" | "disk-remove" | "abandoned" | "failure"
         | "reset-both" | "descriptor-limit" | "no-descriptor" | "scenario" | "task-held"
-        | "task-released" | "lane-blocked" | "lane-free" | "skip" => Layer::Story,
+        | "task-released" | "lane-blocked" | "lane-free" | "skip" | "program" | "untrue"
+        | "metadata" | "controls" => Layer::Story,
         "connect" | "syn" | "accept" | "refused" | "unanswered" | "fin" | "reset"
         | "recv-error" | "recv-end" | "listen" | "unlisten" => Layer::Wire,
         "error" | "warn" | "info" | "debug" | "trace" => Layer::Log,

@@ -1,22 +1,24 @@
-//! Shows a run after its end. Events become moments (`read.rs`) with layers, subjects and causes,
-//! and are shown as lines (`text.rs`), step by step (`step.rs`) or as a page (`page.rs`).
-//! A failure is shown with the few moments that explain it (`explain.rs`). Everything is computed
-//! from the recorded list of events.
+//! Shows a run after its end, from the recorded list of events and their facts (`recording.rs`).
+//!
+//! - A [`Story`] tells the run in about twenty sentences.
+//! - A [`View`] has a moment for each event (`read.rs`), with its layer, subject and causes. Moments
+//!   are shown as lines (`text.rs`), step by step (`step.rs`) or as a page (`page.rs`).
 
 mod brief;
 mod browser;
 mod cause;
+mod connections;
 mod evidence;
 mod explain;
 mod frames;
 mod layer;
-mod names;
 mod outline;
 mod page;
 mod read;
 mod record;
-mod replica;
+mod recording;
 mod step;
+mod story;
 mod tails;
 mod text;
 
@@ -31,6 +33,7 @@ pub use frames::Names as FrameNames;
 pub use layer::Layer;
 pub use page::{About, MOMENTS_MAX, page};
 pub use step::step;
+pub use story::{Line, ReplicaState, Row, Scope, Shape, Story};
 pub use text::{Filter, LINE_HEADER, LogLevels, line, short_line};
 
 /// An event as shown to readers.
@@ -70,7 +73,7 @@ impl View {
     /// Decodes the recorded events.
     pub fn of(events: &[Event]) -> View {
         View {
-            moments: read::read(events),
+            moments: read::read(&recording::Recording::of(events)),
         }
     }
 

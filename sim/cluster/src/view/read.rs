@@ -3,44 +3,74 @@
 //! `n` is always event `n`.
 
 use std::collections::BTreeMap;
-use std::io::ErrorKind;
 
 use milena_batch::BatchHeader;
 use milena_log::journal::JOURNAL;
-use milena_world::{Data, Event};
+use milena_world::{Closing, Data, DiskAction, DiskError, DiskOp, Event, WorldFact};
 
 use super::frames::Frames;
 use super::layer::{Layer, layer_of};
+use super::recording::{Known, Recording};
 use super::tails::Tails;
-use super::{Moment, replica};
+use super::{Moment, connections};
 use crate::cluster::journal::{entries_at, segment_path};
-use crate::plan::Machine;
+use crate::facts::{ClusterFact, LogStep, Operation, ReplicaStep};
 
 /// Pending writes and syncs by node and path.
 type Files = BTreeMap<(String, String), Vec<usize>>;
 
-pub(super) fn read(events: &[Event]) -> Vec<Moment> {
-    let frames = Frames::of(events);
-    let mut moments: Vec<Moment> = Vec::with_capacity(events.len());
+pub(super) fn read(recording: &Recording) -> Vec<Moment> {
+    let frames = Frames::of(&connections::frames(recording));
+    let mut moments: Vec<Moment> = Vec::with_capacity(recording.events.len());
 
     // the writes of each file since its last sync, by node and path
     let mut written = Files::new();
     let mut tails = Tails::default();
     let mut sends = BTreeMap::new();
-    for (index, event) in events.iter().enumerate() {
+    for (index, (event, known)) in recording.events.iter().zip(&recording.known).enumerate() {
         let mut moment = plain(event);
-        match event.kind {
-            "op" => operation(&mut moment, index, &mut sends),
-            "send" | "recv" => frames.report(index, &mut moment),
-            "disk" => disk_begun(&mut moment, event, &moments, &mut written),
-            "disk-done" => disk_done(&mut moment, event, index, &moments, &mut written),
-            "trace" => replica::describe(&mut moment, event, &moments),
-            "recv-error" | "recv-end" | "fin" | "reset" => connection(&mut moment),
-            "fault" => fault(&mut moment),
+        match known {
+            Known::World(WorldFact::Sent(_) | WorldFact::Received(..)) => {
+                frames.report(index, &mut moment)
+            }
+            Known::World(WorldFact::DiskBegan { path, action, .. }) => {
+                disk_begun(&mut moment, event, path, action, &moments, &mut written);
+                if let (DiskAction::Rename(_) | DiskAction::Remove, Some(task)) =
+                    (action, recording.task_of(event))
+                {
+                    moment.detail += &format!(", by the task {task}");
+                }
+            }
+            Known::World(WorldFact::DiskEnded(error)) => {
+                let begin = event
+                    .cause
+                    .expect("the end of an operation follows its beginning")
+                    as usize;
+                disk_done(&mut moment, &moments[begin], error.as_ref());
+                if let Known::World(WorldFact::DiskBegan {
+                    path,
+                    action: DiskAction::Write(_),
+                    ..
+                }) = &recording.known[begin]
+                    && error.is_none()
+                {
+                    let file = (event.node.to_string(), path.clone());
+                    written.entry(file).or_default().push(index);
+                }
+            }
+            Known::World(WorldFact::Closed(end, closing)) => {
+                connection(&mut moment, end.connection, *closing)
+            }
+            Known::Cluster(fact) => match &**fact {
+                ClusterFact::Operation(operation) => {
+                    of_client(&mut moment, operation, index, &mut sends)
+                }
+                fact => of_cluster(&mut moment, fact, &moments),
+            },
             _ => {}
         }
 
-        tails.follow(index, event, &mut moment);
+        tails.follow(index, event, known, &mut moment);
         moment.causes.retain(|cause| *cause < index);
         moments.push(moment);
     }
@@ -53,14 +83,18 @@ fn plain(event: &Event) -> Moment {
         Data::Logged(module) => module.strip_prefix("milena_").unwrap_or(module).to_owned(),
         _ => String::new(),
     };
+    let (kind, detail) = match event.kind {
+        "op" => columns_of_operation(&event.detail),
+        kind => (kind, event.detail.as_str()),
+    };
 
     Moment {
         step: event.step,
         at_ns: event.at_ns,
         node: event.node.clone(),
-        kind: event.kind.to_owned(),
+        kind: kind.to_owned(),
         subject,
-        detail: event.detail.clone(),
+        detail: detail.to_owned(),
         layer: layer_of(event.kind),
         causes: Vec::from_iter(event.cause.map(|cause| cause as usize)),
         offsets: None,
@@ -68,84 +102,98 @@ fn plain(event: &Event) -> Moment {
     }
 }
 
-/// `acknowledged p0#3 at t0-1@5` has the kind `acknowledged` and the subject `t0-1`.
-fn operation(moment: &mut Moment, index: usize, sends: &mut BTreeMap<String, usize>) {
-    let (kind, rest) = moment
-        .detail
-        .split_once(' ')
-        .unwrap_or((&moment.detail, ""));
-    let is_word = kind.chars().all(char::is_alphabetic) && kind != "the";
-    let (kind, rest) = if is_word {
-        (kind.to_owned(), rest.to_owned())
+/// The verb of an operation goes into the column of kinds. The audits of files begin with none.
+fn columns_of_operation(text: &str) -> (&str, &str) {
+    let (verb, rest) = text.split_once(' ').unwrap_or((text, ""));
+    if verb.chars().all(char::is_alphabetic) && verb != "the" {
+        (verb, rest)
     } else {
-        // observations of the node's files
-        ("audit".to_owned(), moment.detail.clone())
-    };
-    moment.subject = partition_in(&rest).unwrap_or_default().to_owned();
-
-    let record = rest.split([' ', ':']).next().unwrap_or_default().to_owned();
-    match kind.as_str() {
-        "send" => {
-            sends.insert(record, index);
-        }
-        "acknowledged" | "failed" => moment.origin = sends.get(&record).copied(),
-        _ => {}
+        ("audit", text)
     }
-
-    if let Some((_, after)) = rest.split_once('@') {
-        let offset = after.split([' ', ':', ',']).next().unwrap_or_default();
-        moment.offsets = offset.parse().ok().map(|offset| (offset, offset));
-    }
-    moment.kind = kind;
-    moment.detail = rest;
 }
 
-/// Parses `17.0 3 0`: an end of a connection, and how it failed.
-fn connection(moment: &mut Moment) {
-    let mut words = moment.detail.split(' ');
-    let conn = words
-        .next()
-        .and_then(|end| end.split('.').next())
-        .unwrap_or_default();
+fn of_client(
+    moment: &mut Moment,
+    operation: &Operation,
+    index: usize,
+    sends: &mut BTreeMap<String, usize>,
+) {
+    moment.subject = operation.partition().unwrap_or_default().to_owned();
+    moment.offsets = operation.offset.map(|offset| (offset, offset));
 
-    let reset = (ErrorKind::ConnectionReset as u64).to_string();
-    let how = match (moment.kind.as_str(), words.next()) {
-        ("recv-error", Some(kind)) if kind == reset => "connection reset",
-        ("recv-error", _) => "nothing was acknowledged for too long",
-        ("recv-end", _) => "the peer sends no more",
+    if let Some(record) = &operation.sends {
+        sends.insert(record.clone(), index);
+    }
+    moment.origin = operation
+        .ends
+        .as_ref()
+        .and_then(|record| sends.get(record))
+        .copied();
+}
+
+fn of_cluster(moment: &mut Moment, fact: &ClusterFact, before: &[Moment]) {
+    match fact {
+        ClusterFact::Fault { kind, arguments } => {
+            moment.subject.clone_from(kind);
+            moment.detail.clone_from(arguments);
+        }
+        ClusterFact::Replica(id, step) => {
+            moment.subject.clone_from(&id.name);
+            moment.layer = match step {
+                ReplicaStep::Leads { .. }
+                | ReplicaStep::Follows { .. }
+                | ReplicaStep::HighWatermark(_) => Layer::Story,
+                ReplicaStep::Fetched { .. } => Layer::Engine,
+                _ => Layer::Replica,
+            };
+
+            // one sync reports to several partitions in turn, and what another one was told is no cause
+            while let Some(cause) = moment.causes.first().and_then(|cause| before.get(*cause))
+                && is_of_core(cause)
+                && cause.subject != moment.subject
+            {
+                moment.causes.clone_from(&cause.causes);
+            }
+        }
+        ClusterFact::Log(log) => {
+            moment.subject.clone_from(&log.id.name);
+            moment.layer = match log.step {
+                LogStep::Rebuilt
+                | LogStep::Starts(_)
+                | LogStep::Cleans(_)
+                | LogStep::Swaps { .. } => Layer::Replica,
+                _ => Layer::Engine,
+            };
+        }
+        ClusterFact::Metadata(change) => {
+            moment.subject = change.partition().unwrap_or_default().to_owned();
+        }
+        _ => {}
+    }
+}
+
+fn is_of_core(moment: &Moment) -> bool {
+    matches!(
+        moment.kind.as_str(),
+        "appended" | "durable" | "watermark" | "review" | "leads" | "stops-leading" | "follower"
+    )
+}
+
+fn connection(moment: &mut Moment, connection: u64, closing: Closing) {
+    let how = match closing {
+        Closing::PeerReset => "connection reset",
+        Closing::TimedOut => "nothing was acknowledged for too long",
+        Closing::PeerEnded => "the peer sends no more",
         _ => "",
     };
 
-    moment.subject = format!("connection {conn}");
+    moment.subject = format!("connection {connection}");
     moment.detail = how.to_owned();
 }
 
-/// The first word of the detail is the kind of fault, which becomes the subject.
-fn fault(moment: &mut Moment) {
-    if let Some((kind, rest)) = moment.detail.split_once(' ') {
-        moment.subject = kind.to_owned();
-        moment.detail = Vec::from_iter(rest.split(' ').map(with_node_name)).join(" ");
-    }
-}
-
-/// `machine=n2` for `node=1`. Plans take both, but all other events know a node only by its name.
-fn with_node_name(argument: &str) -> String {
-    match argument.strip_prefix("node=").map(str::parse) {
-        Some(Ok(index)) => format!("machine={}", Machine::Node(index)),
-        _ => argument.to_owned(),
-    }
-}
-
-/// The first word in `text` that has the form of a partition: a topic name and a number.
-pub(super) fn partition_in(text: &str) -> Option<&str> {
-    let is_name = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
-    text.split(|c: char| !is_name(c))
-        .map(|word| word.trim_end_matches(['.', '-']))
-        .find(|word| is_partition(word))
-}
-
-fn is_partition(word: &str) -> bool {
-    word.rsplit_once('-').is_some_and(|(topic, number)| {
+/// Whether `name` has the form of a partition: a topic name and a number.
+pub(super) fn is_partition(name: &str) -> bool {
+    name.rsplit_once('-').is_some_and(|(topic, number)| {
         topic.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
             && (1..=4).contains(&number.len())
             && number.bytes().all(|byte| byte.is_ascii_digit())
@@ -168,26 +216,29 @@ fn of_path(moment: &mut Moment, path: &str) -> String {
 }
 
 /// The start of a disk operation. A sync takes the writes of its files as its causes.
-fn disk_begun(moment: &mut Moment, event: &Event, before: &[Moment], written: &mut Files) {
-    let mut words = event.detail.split(' ');
-    let op = words.next().unwrap_or_default();
-    let path = words.next().unwrap_or_default();
+fn disk_begun(
+    moment: &mut Moment,
+    event: &Event,
+    path: &str,
+    action: &DiskAction,
+    before: &[Moment],
+    written: &mut Files,
+) {
     let file = of_path(moment, path);
-    let number = words.next().unwrap_or_default();
     moment.layer = Layer::Disk;
 
-    match (op, &event.data) {
-        ("Write", Data::Bytes(bytes)) => {
+    match (action, &event.data) {
+        (DiskAction::Write(position), Data::Bytes(bytes)) => {
             moment.kind = "write".to_owned();
             let (records, offsets) = batches(path, bytes);
             moment.offsets = offsets;
-            moment.detail = format!("{file} at {number}, {} bytes{records}", bytes.len());
+            moment.detail = format!("{file} at {position}, {} bytes{records}", bytes.len());
 
             if path == JOURNAL {
                 move_to_journal(&event.node, bytes, before, written);
             }
         }
-        ("Sync", Data::Files(files)) => {
+        (DiskAction::Other(DiskOp::Sync), Data::Files(files)) => {
             moment.kind = "sync".to_owned();
             moment.subject = subject_of(files);
             moment.detail = files.join(" ");
@@ -197,13 +248,15 @@ fn disk_begun(moment: &mut Moment, event: &Event, before: &[Moment], written: &m
                 moment.causes.extend(taken.into_iter().flatten());
             }
         }
-        (op, _) => {
-            moment.kind = word(op).to_owned();
+        (DiskAction::Rename(to), _) => {
+            moment.kind = "rename".to_owned();
+            moment.detail = format!("{file} to {to}");
+        }
+        _ => {
+            let (kind, layer) = kind_of(action);
+            moment.kind = kind.to_owned();
+            moment.layer = layer;
             moment.detail = file;
-            // reads and opens are frequent and change nothing
-            if matches!(op, "Read" | "Open" | "List" | "Mount") {
-                moment.layer = Layer::Engine;
-            }
         }
     }
 }
@@ -225,15 +278,17 @@ fn move_to_journal(node: &str, group: &[u8], before: &[Moment], written: &mut Fi
     written.entry(journal).or_default().extend(moved);
 }
 
-fn word(op: &str) -> &'static str {
-    match op {
-        "SetLen" => "set-length",
-        "SyncDir" => "sync-names",
-        "Name" => "rename",
-        "Read" => "read-file",
-        "Open" => "open-file",
-        "List" => "list-files",
-        _ => "mount",
+/// Reads and opens are frequent and change nothing, so they belong to the engine.
+fn kind_of(action: &DiskAction) -> (&'static str, Layer) {
+    match action {
+        DiskAction::CreateDirectory => ("create-dir", Layer::Disk),
+        DiskAction::Remove => ("remove", Layer::Disk),
+        DiskAction::Other(DiskOp::SetLen) => ("set-length", Layer::Disk),
+        DiskAction::Other(DiskOp::SyncDir) => ("sync-names", Layer::Disk),
+        DiskAction::Other(DiskOp::Read) => ("read-file", Layer::Engine),
+        DiskAction::Other(DiskOp::Open) => ("open-file", Layer::Engine),
+        DiskAction::Other(DiskOp::List) => ("list-files", Layer::Engine),
+        _ => ("mount", Layer::Engine),
     }
 }
 
@@ -254,61 +309,30 @@ fn subject_of(files: &[String]) -> String {
 }
 
 /// The end of a disk operation, which is described like its start.
-fn disk_done(
-    moment: &mut Moment,
-    event: &Event,
-    index: usize,
-    before: &[Moment],
-    written: &mut Files,
-) {
-    let Some(begin) = event.cause.and_then(|cause| before.get(cause as usize)) else {
-        return;
-    };
-
-    let failed = match event.detail.split_once(" failed: ") {
-        Some((_, error)) => Some(error),
-        None if begin.kind == "sync" && !all_synced(event) => Some("a file is not synced"),
-        None => None,
-    };
-
-    moment.subject = begin.subject.clone();
+fn disk_done(moment: &mut Moment, begin: &Moment, error: Option<&DiskError>) {
+    moment.subject.clone_from(&begin.subject);
+    moment.detail.clone_from(&begin.detail);
     moment.layer = begin.layer;
     moment.offsets = begin.offsets;
 
-    let is_write = begin.kind == "write";
-    moment.kind = match begin.kind.as_str() {
-        "write" => "written".to_owned(),
-        "sync" => "synced".to_owned(),
-        other => format!("{other}-ok"),
+    moment.kind = match (error, begin.kind.as_str()) {
+        (None, "write") => "written".to_owned(),
+        (None, "sync") => "synced".to_owned(),
+        (None, kind) => format!("{kind}-ok"),
+        // A node often looks for a file that need not exist, or creates a directory that may exist.
+        (Some(DiskError::NotFound), _) => "not-found".to_owned(),
+        (Some(DiskError::Exists), _) => "exists".to_owned(),
+        (Some(error), kind) => {
+            let why = match error {
+                DiskError::Full => "no storage space",
+                DiskError::NotSynced => "a file is not synced",
+                _ => "an I/O error",
+            };
+            moment.layer = Layer::Disk;
+            moment.detail = format!("{why}: {}", begin.detail);
+            format!("{kind}-fails")
+        }
     };
-    moment.detail = begin.detail.clone();
-
-    // A node often looks for a file that need not exist, or creates a directory that may exist.
-    let has_error = |kind: ErrorKind| failed == Some(kind.to_string().as_str());
-    if has_error(ErrorKind::NotFound) {
-        moment.kind = "not-found".to_owned();
-    } else if has_error(ErrorKind::AlreadyExists) {
-        moment.kind = "exists".to_owned();
-    } else if let Some(error) = failed {
-        moment.kind = format!("{}-fails", begin.kind);
-        moment.layer = Layer::Disk;
-        moment.detail = format!("{error}: {}", begin.detail);
-    } else if is_write {
-        let path = event.detail.split(' ').nth(1).unwrap_or_default();
-        written
-            .entry((event.node.to_string(), path.to_owned()))
-            .or_default()
-            .push(index);
-    }
-}
-
-/// Parses `Sync  gave 1b`: a leading bit, followed by one for each file that was synced.
-fn all_synced(event: &Event) -> bool {
-    let bits = event
-        .detail
-        .rsplit_once(' ')
-        .and_then(|(_, bits)| u64::from_str_radix(bits, 16).ok());
-    bits.is_none_or(|bits| bits.trailing_ones() + bits.leading_zeros() == u64::BITS)
 }
 
 /// The offsets of the records in a write: as text, and the first and last one.
@@ -343,21 +367,4 @@ fn batches(path: &str, bytes: &[u8]) -> (String, Option<(i64, i64)>) {
         format!(", {count} batches")
     };
     (format!(": {offsets}{batches}"), Some((first, last)))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_partition_is_found_by_its_name() {
-        assert_eq!(partition_in("p0#3 at t0-1@5, not durable"), Some("t0-1"));
-        assert_eq!(partition_in("4 to t12-0"), Some("t12-0"));
-        assert_eq!(
-            partition_in("read all of my.topic_a-07: 3"),
-            Some("my.topic_a-07")
-        );
-        assert_eq!(partition_in("epoch 3, hw 7"), None);
-        assert_eq!(partition_in("at 10-4"), None);
-    }
 }

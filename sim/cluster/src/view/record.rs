@@ -3,8 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::names::Mentions;
-use super::{Layer, MESSAGE_CHARS_MAX, Moment, View, brief};
+use super::{Layer, Moment, View};
 
 /// The events that can destroy what a node has written.
 const HARMS: [&str; 6] = [
@@ -17,6 +16,9 @@ const HARMS: [&str; 6] = [
 ];
 /// The most earlier reads, deliveries and acknowledgements of the record.
 const USES_MAX: usize = 12;
+/// The most writes of its offset, and the most changes of its log.
+const WRITES_MAX: usize = 2;
+const CHANGES_MAX: usize = 3;
 
 impl View {
     /// As [`View::why`], but from a failure or a delivery it follows the record.
@@ -25,7 +27,7 @@ impl View {
         let is_delivery = moment.layer == Layer::Story && moment.origin.is_none();
 
         let earlier = match moment.offsets {
-            _ if moment.kind == "failure" => self.evidence_of_failure(moment),
+            _ if moment.kind == "failure" => self.life_before_failure(index),
             Some((offset, _)) if is_delivery => self.life_of(&moment.subject, offset, index),
             _ => Vec::new(),
         };
@@ -35,12 +37,49 @@ impl View {
         earlier.into_iter().chain([index]).rev().collect()
     }
 
-    fn evidence_of_failure(&self, failure: &Moment) -> Vec<usize> {
-        let message = brief(&failure.detail, MESSAGE_CHARS_MAX);
-        if Mentions::of(&message).places.is_empty() {
-            return Vec::new();
+    /// The life of the record of the operation at which the run has failed, if that has one.
+    fn life_before_failure(&self, failure: usize) -> Vec<usize> {
+        let is_operation = |moment: &&Moment| moment.layer == Layer::Story;
+        match self.moments[..failure].iter().rfind(is_operation) {
+            Some(Moment {
+                subject,
+                offsets: Some((offset, _)),
+                ..
+            }) => self.life_of(subject, *offset, failure),
+            _ => Vec::new(),
         }
-        self.evidence(&message)
+    }
+
+    /// The writes of a leader to this place, each with its request. If there are none, the first
+    /// write of any node.
+    fn writes(&self, partition: &str, offset: i64, end: usize) -> Vec<usize> {
+        let mut writes = (0..end).filter(|index| self.moments[*index].writes(partition, offset));
+
+        let requested = writes
+            .clone()
+            .filter_map(|write| Some([self.request_of(write)?, write]));
+        let events: Vec<usize> = requested.take(WRITES_MAX).flatten().collect();
+        if events.is_empty() {
+            return Vec::from_iter(writes.next());
+        }
+        events
+    }
+
+    /// The request that a node handled when it did `write`. A follower writes what a reply has brought.
+    fn request_of(&self, write: usize) -> Option<usize> {
+        let mut causes = self.why(write).into_iter();
+        let index = causes.find(|cause| self.moments[*cause].layer == Layer::Wire)?;
+        let frame = &self.moments[index];
+        (frame.kind == "request-in" && frame.node == self.moments[write].node).then_some(index)
+    }
+
+    /// The first new leaders of a partition between two events, and its logs that were opened or truncated.
+    fn changes_of_log(&self, partition: &str, from: usize, end: usize) -> Vec<usize> {
+        let is_change = |index: &usize| {
+            let moment = &self.moments[*index];
+            moment.subject == partition && matches!(moment.kind.as_str(), "leads" | "log-state")
+        };
+        (from..end).filter(is_change).take(CHANGES_MAX).collect()
     }
 
     /// What happened to the record at this place before `end`. Nothing if it was never written.
@@ -52,10 +91,11 @@ impl View {
         events.extend(self.changes_of_log(partition, first, end));
         events.extend(self.harms(partition, offset, end));
 
-        let place = format!("{partition}@{offset}");
         let uses = (first..end).rev().filter(|index| {
             let moment = &self.moments[*index];
-            moment.layer == Layer::Story && Mentions::of(&moment.detail).names.contains(&place)
+            moment.layer == Layer::Story
+                && moment.subject == partition
+                && moment.offsets == Some((offset, offset))
         });
         for (count, index) in uses.enumerate() {
             let send = self.moments[index].origin;
@@ -70,7 +110,7 @@ impl View {
 
     /// For each node that wrote this place, the first later event that may have destroyed its copy.
     /// It is the event and not its fault, since many faults wait for their moment.
-    pub(super) fn harms(&self, partition: &str, offset: i64, end: usize) -> Vec<usize> {
+    fn harms(&self, partition: &str, offset: i64, end: usize) -> Vec<usize> {
         let mut harm_by_writer = BTreeMap::new();
         for (index, moment) in self.moments[..end].iter().enumerate() {
             if moment.writes(partition, offset) {
@@ -87,7 +127,7 @@ impl View {
 
 impl Moment {
     /// Whether a node writes this place to its log. An append has offsets if it stays in memory.
-    pub(super) fn writes(&self, partition: &str, offset: i64) -> bool {
+    fn writes(&self, partition: &str, offset: i64) -> bool {
         let covers = |(first, last): (i64, i64)| (first..=last).contains(&offset);
         matches!(self.kind.as_str(), "write" | "appended")
             && self.subject == partition

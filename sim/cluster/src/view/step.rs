@@ -2,6 +2,8 @@
 
 use std::io::{self, BufRead, Write};
 
+use milena_world::FACT;
+
 use super::{Filter, View, line};
 
 const HELP: &str = "n next, p previous (Enter repeats), NUMBER go to that step, \
@@ -87,7 +89,7 @@ fn go(current: usize, forward: bool, count: usize) -> usize {
     }
 }
 
-fn why(view: &View, index: usize, out: &mut impl Write) -> io::Result<()> {
+pub(super) fn why(view: &View, index: usize, out: &mut impl Write) -> io::Result<()> {
     for index in view.follow(index).iter().skip(1) {
         writeln!(out, "  because {}", line(&view.moments[*index]))?;
     }
@@ -95,9 +97,20 @@ fn why(view: &View, index: usize, out: &mut impl Write) -> io::Result<()> {
 }
 
 /// Shows all moments next to it, including tasks and timers.
-fn around(view: &View, index: usize, out: &mut impl Write) -> io::Result<()> {
-    let end = (index + AROUND + 1).min(view.moments.len());
-    for near in index.saturating_sub(AROUND)..end {
+pub(super) fn around(view: &View, index: usize, out: &mut impl Write) -> io::Result<()> {
+    let is_event = |near: &usize| view.moments[*near].kind != FACT;
+    let first = (0..index)
+        .rev()
+        .filter(is_event)
+        .take(AROUND)
+        .last()
+        .unwrap_or(index);
+    let before = (first..index).filter(is_event);
+    let after = (index..view.moments.len())
+        .filter(is_event)
+        .take(AROUND + 1);
+
+    for near in before.chain(after) {
         let mark = if near == index { '>' } else { ' ' };
         writeln!(out, "{mark} {}", line(&view.moments[near]))?;
     }

@@ -4,10 +4,12 @@
 use std::collections::BTreeMap;
 
 use milena_log::journal::JOURNAL;
-use milena_world::{Data, Event};
+use milena_world::{Data, DiskAction, DiskOp, Event, WorldFact};
 
-use super::{Moment, replica};
+use super::Moment;
+use super::recording::Known;
 use crate::cluster::journal::entries_at;
+use crate::facts::{ClusterFact, ReplicaStep};
 
 /// By node and partition.
 #[derive(Default)]
@@ -23,19 +25,27 @@ struct Tail {
 
 impl Tails {
     /// Completes `moment`, which describes the event with the number `index`.
-    pub(super) fn follow(&mut self, index: usize, event: &Event, moment: &mut Moment) {
-        match (moment.kind.as_str(), &event.data) {
-            ("appended", _) => {
-                let tail = self.of(event, &moment.subject);
-                let end = replica::number_in(&event.detail, "log_end:").unwrap_or(tail.end);
-                if end > tail.end {
-                    moment.offsets = Some((tail.end, end - 1));
-                    tail.appends.push((index, end));
-                }
-                tail.end = end;
+    pub(super) fn follow(
+        &mut self,
+        index: usize,
+        event: &Event,
+        known: &Known,
+        moment: &mut Moment,
+    ) {
+        if let Some(&ClusterFact::Replica(_, ReplicaStep::Appended(end))) = known.of_cluster() {
+            let tail = self.of(event, &moment.subject);
+            if end > tail.end {
+                moment.offsets = Some((tail.end, end - 1));
+                tail.appends.push((index, end));
             }
-            ("write", Data::Bytes(bytes)) => {
-                let path = event.detail.split(' ').nth(1).unwrap_or_default();
+            tail.end = end;
+        }
+
+        let Known::World(WorldFact::DiskBegan { path, action, .. }) = known else {
+            return;
+        };
+        match (action, &event.data) {
+            (DiskAction::Write(_), Data::Bytes(bytes)) => {
                 if path == JOURNAL {
                     for entry in entries_at(bytes).unwrap_or_default() {
                         self.of(event, &entry.dir)
@@ -49,12 +59,11 @@ impl Tails {
                     tail.end = tail.end.max(end);
                 }
             }
+            // A new process has none of them.
+            (DiskAction::Other(DiskOp::Mount), _) => {
+                self.0.retain(|(node, _), _| **node != *event.node)
+            }
             _ => {}
-        }
-
-        // A new process has none of them.
-        if event.kind == "disk" && moment.kind == "mount" {
-            self.0.retain(|(node, _), _| **node != *event.node);
         }
     }
 

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
+use milena_world::FACT;
+
 use super::brief::brief;
 use super::{Layer, Moment, View};
 
@@ -82,7 +84,8 @@ impl Filter {
     /// The nodes and kinds that `view` does not have, and what it has instead.
     pub fn misses(&self, view: &View) -> Vec<(String, String)> {
         let nodes: BTreeSet<&str> = view.moments.iter().map(|moment| &*moment.node).collect();
-        let kinds: BTreeSet<&str> = view.moments.iter().map(|moment| &*moment.kind).collect();
+        let mut kinds: BTreeSet<&str> = view.moments.iter().map(|moment| &*moment.kind).collect();
+        kinds.remove(FACT);
         let listed = |all: &BTreeSet<&str>| all.iter().copied().collect::<Vec<_>>().join(", ");
 
         let mut misses = Vec::new();
@@ -107,6 +110,8 @@ impl Filter {
         };
 
         match moment.layer {
+            // A fact only repeats its event for programs.
+            _ if moment.kind == FACT => false,
             Layer::Log => self.logs.takes(moment) || self.kinds.iter().any(named),
             layer if self.kinds.is_empty() => layer == Layer::Story,
             _ => self.kinds.iter().any(named),

@@ -15,6 +15,7 @@ pub(crate) use seam::{SimFile, without_lock};
 
 use crate::entropy::{Salt, Stream};
 use crate::executor::now_ns;
+use crate::fact::{DiskChange, WorldFact};
 use crate::state::State;
 use crate::state::threads::Cause;
 use crate::trace::digest;
@@ -104,6 +105,12 @@ impl DiskControl {
         value
     }
 
+    /// Describes the change that was noted last.
+    fn describe(&self, change: impl FnOnce() -> DiskChange) {
+        self.world
+            .describe(|| WorldFact::DiskChanged(self.path.clone(), change()));
+    }
+
     /// Reads the volume without a note in the trace.
     fn look<T>(&self, act: impl FnOnce(&Volume) -> T) -> T {
         act(self.world.lock().volume_made(self.node, &self.path))
@@ -112,7 +119,9 @@ impl DiskControl {
     /// Adds a fault.
     pub fn inject(&self, fault: DiskFault) {
         let text = format!("{fault:?}");
+        let change = DiskChange::Faulty(fault.op, fault.effect);
         self.with("disk-fault", &text, |volume, _| volume.faults.inject(fault));
+        self.describe(|| change);
     }
 
     /// Removes one fault that equals `fault`, if there is one.
@@ -172,11 +181,15 @@ impl DiskControl {
     pub fn set_capacity(&self, capacity: Option<u64>) {
         let text = format!("{capacity:?}");
         self.with("disk-size", &text, |volume, _| volume.capacity = capacity);
+        if capacity.is_some() {
+            self.describe(|| DiskChange::Limited);
+        }
     }
 
     /// No operation ends from now on, until [`DiskControl::unstall`] or the end of the process.
     pub fn stall(&self) {
         self.with("disk-stall", "", |volume, _| volume.stalled = true);
+        self.describe(|| DiskChange::Stalled);
     }
 
     /// Sets what the next power losses do; `None` for random.
@@ -191,6 +204,7 @@ impl DiskControl {
             volume.stalled = false;
             std::mem::take(&mut volume.waiting)
         });
+        self.describe(|| DiskChange::Unstalled);
         self.release(waiting);
     }
 
@@ -204,16 +218,20 @@ impl DiskControl {
     /// Flips bit `bit` of the file at `path`; false if there is none.
     pub fn flip_bit(&self, path: &str, bit: u64) -> bool {
         let text = format!("{path} bit {bit}");
-        self.with("disk-rot", &text, |volume, _| {
+        let is_flipped = self.with("disk-rot", &text, |volume, _| {
             volume
                 .resolve(path)
                 .is_ok_and(|ino| volume.flip_bit(ino, bit))
-        })
+        });
+        if is_flipped {
+            self.describe(|| DiskChange::Corrupted(path.to_owned()));
+        }
+        is_flipped
     }
 
     /// Flips a random bit of the file at `path` and returns it, if there is one.
     pub fn flip_random_bit(&self, path: &str) -> Option<u64> {
-        self.with("disk-rot", path, |volume, random| {
+        let flipped = self.with("disk-rot", path, |volume, random| {
             let ino = volume.resolve(path).ok()?;
             let bits = volume.file(ino)?.cache.len() as u64 * 8;
             if bits == 0 {
@@ -222,7 +240,11 @@ impl DiskControl {
 
             let bit = random.below(bits);
             volume.flip_bit(ino, bit).then_some(bit)
-        })
+        });
+        if flipped.is_some() {
+            self.describe(|| DiskChange::Corrupted(path.to_owned()));
+        }
+        flipped
     }
 
     /// The kernel evicts clean pages, which shows what failed syncs and misdirected writes did.
@@ -271,6 +293,7 @@ impl DiskControl {
     /// From now on a mount finds an empty directory. Open handles keep working.
     pub fn unmount(&self) {
         self.with("disk-away", "", |volume, _| volume.unmounted = true);
+        self.describe(|| DiskChange::Unmounted);
     }
 
     /// The disk can be mounted again.
@@ -295,6 +318,7 @@ impl DiskControl {
         let text = self.path.clone();
         state.note(self.node, "disk-new", &[generation], || text);
         drop(state);
+        self.describe(|| DiskChange::Replaced);
         self.release(waiting);
     }
 
@@ -328,11 +352,12 @@ impl DiskControl {
             volume.created = true;
             volume.close(ino);
         });
+        self.describe(|| DiskChange::Overwritten(path.to_owned()));
     }
 
     /// Removes the file at `path` and syncs its directory; false if there is none.
     pub fn remove_durable(&self, path: &str) -> bool {
-        self.with("disk-remove", path, |volume, _| {
+        let is_removed = self.with("disk-remove", path, |volume, _| {
             if volume.remove(path).is_err() {
                 return false;
             }
@@ -341,7 +366,11 @@ impl DiskControl {
             let dir = volume.resolve(dir).expect("the file was in it");
             volume.dir_synced(dir, u64::MAX);
             true
-        })
+        });
+        if is_removed {
+            self.describe(|| DiskChange::Removed(path.to_owned()));
+        }
+        is_removed
     }
 
     /// The file at `path` as readers see it.

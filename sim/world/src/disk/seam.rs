@@ -22,6 +22,7 @@ use crate::cost::count_read;
 use crate::descriptor::Descriptor;
 use crate::entropy::{Ratio, Salt, Stream};
 use crate::executor::{Delay, now_ns};
+use crate::fact::{DiskAction, DiskError, WorldFact};
 use crate::own_thread;
 use crate::port::Port;
 use crate::state::State;
@@ -53,7 +54,14 @@ struct Operation<'a> {
     known_effects: Option<FaultEffects>,
     /// The files of a sync.
     files: &'a [Option<&'a SimFile>],
+    /// The new path, if it is a rename.
+    renamed_to: Option<&'a str>,
 }
+
+/// The first of the numbers of an operation on names, unless it is a rename.
+const CREATE_DIR: u64 = 1;
+const REMOVE: u64 = 2;
+const REMOVE_DIR: u64 = 3;
 
 impl<'a> Operation<'a> {
     fn new(op: DiskOp, path: &'a str, numbers: [u64; 2]) -> Operation<'a> {
@@ -64,6 +72,17 @@ impl<'a> Operation<'a> {
             begun: None,
             known_effects: None,
             files: &[],
+            renamed_to: None,
+        }
+    }
+
+    fn action(&self) -> DiskAction {
+        match (self.op, self.renamed_to) {
+            (_, Some(to)) => DiskAction::Rename(to.to_owned()),
+            (DiskOp::Write, _) => DiskAction::Write(self.numbers[0]),
+            (DiskOp::Name, _) if self.numbers[0] == CREATE_DIR => DiskAction::CreateDirectory,
+            (DiskOp::Name, _) => DiskAction::Remove,
+            (op, _) => DiskAction::Other(op),
         }
     }
 
@@ -99,6 +118,8 @@ struct Call {
     /// The number of the next change when the operation began. A sync covers the changes before.
     began: u64,
     random: Stream,
+    /// The failure of a part, which the result of the whole does not show.
+    error: Option<DiskError>,
 }
 
 /// The result of an operation, and a number for the trace.
@@ -247,6 +268,7 @@ impl Access {
             effects: begun.effects,
             began: begun.next_seq,
             random,
+            error: None,
         };
         let volume = state.volume(self)?;
         if let Some(id) = begun.write {
@@ -265,6 +287,8 @@ impl Access {
         });
 
         state.trace.caused_by(event);
+        let error = error.map(DiskError::of).or(call.error);
+        state.describe(|| WorldFact::DiskEnded(error));
         result
     }
 
@@ -302,6 +326,7 @@ impl Access {
 
     /// Draws the faults and the duration of `operation`, and notes its start in the trace.
     fn begin(&self, operation: Operation<'_>) -> io::Result<Begun> {
+        let action = self.port.world.is_recorded().then(|| operation.action());
         let Operation {
             op,
             path,
@@ -361,6 +386,13 @@ impl Access {
                 Data::Files(paths.collect())
             }
         });
+        if let Some(action) = action {
+            state.describe(|| WorldFact::DiskBegan {
+                disk: self.disk.clone(),
+                path: path.to_owned(),
+                action,
+            });
+        }
 
         Ok(Begun {
             effects,
@@ -497,7 +529,14 @@ impl SimDisk {
         number: u64,
         act: impl FnOnce(&mut Volume, &mut Call) -> Outcome<T> + Send + 'a,
     ) -> BoxFuture<'a, io::Result<T>> {
-        let operation = Operation::new(op, path, [number, 0]);
+        self.change_names(Operation::new(op, path, [number, 0]), act)
+    }
+
+    fn change_names<'a, T: Send + 'a>(
+        &'a self,
+        operation: Operation<'a>,
+        act: impl FnOnce(&mut Volume, &mut Call) -> Outcome<T> + Send + 'a,
+    ) -> BoxFuture<'a, io::Result<T>> {
         Box::pin(self.access.operate(operation, move |volume, call| {
             if call.effects.eio {
                 volume.stats.eio_names += 1;
@@ -617,7 +656,7 @@ impl Disk for SimDisk {
     }
 
     fn create_dir<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.names(DiskOp::Name, path, 1, move |volume, _| {
+        self.names(DiskOp::Name, path, CREATE_DIR, move |volume, _| {
             plain(volume.create_dir(path))
         })
     }
@@ -631,22 +670,21 @@ impl Disk for SimDisk {
     }
 
     fn rename<'a>(&'a self, from: &'a str, to: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.names(
-            DiskOp::Name,
-            from,
-            digest(to.as_bytes()),
-            move |volume, _| plain(volume.rename(from, to)),
-        )
+        let operation = Operation {
+            renamed_to: Some(to),
+            ..Operation::new(DiskOp::Name, from, [digest(to.as_bytes()), 0])
+        };
+        self.change_names(operation, move |volume, _| plain(volume.rename(from, to)))
     }
 
     fn remove<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.names(DiskOp::Name, path, 2, move |volume, _| {
+        self.names(DiskOp::Name, path, REMOVE, move |volume, _| {
             plain(volume.remove(path))
         })
     }
 
     fn remove_dir<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.names(DiskOp::Name, path, 3, move |volume, _| {
+        self.names(DiskOp::Name, path, REMOVE_DIR, move |volume, _| {
             plain(volume.remove_dir(path))
         })
     }
@@ -710,6 +748,9 @@ impl Disk for SimDisk {
                         Some(file) => SimDisk::sync_one(volume, call, file, *effects),
                         None => Err(io::ErrorKind::InvalidInput.into()),
                     };
+                    if result.is_err() {
+                        call.error = Some(DiskError::NotSynced);
+                    }
                     number = number << 1 | u64::from(result.is_ok());
                     results.push(result);
                 }

@@ -1,5 +1,6 @@
 //! Changes, blocks and repairs the links between nodes.
 
+use crate::fact::WorldFact;
 use crate::node::Node;
 use crate::state::DRIVER;
 use crate::state::network::link::Link;
@@ -24,9 +25,17 @@ impl World {
 
         let is_widened = before.segment_bytes_max.is_some() && link.segment_bytes_max.is_none();
         let healed = (before.blocked || is_widened) && !link.blocked;
+        let link_state = link.state();
         state.net.links.insert((from, to), link);
         let hashed = [from as u64, to as u64, digest(text.as_bytes())];
         state.note(DRIVER, "link", &hashed, || text);
+        let sender = state.nodes[from].name.clone();
+        let receiver = state.nodes[to].name.clone();
+        state.describe(|| WorldFact::Link {
+            from: sender.to_string(),
+            to: receiver.to_string(),
+            state: link_state,
+        });
 
         let woken = if healed {
             state.network_heals(from, to)

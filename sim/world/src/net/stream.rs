@@ -13,6 +13,7 @@ use crate::descriptor::Descriptor;
 use crate::disk::SimFile;
 use crate::entropy::{Ratio, Salt};
 use crate::executor::{Alarm, Delay, now_ns};
+use crate::fact::{Closing, ConnectionEnd, WorldFact};
 use crate::port::Port;
 use crate::state::State;
 use crate::state::network::connection::Pipe;
@@ -206,6 +207,7 @@ impl AsyncRead for Reader {
 
             let writer = incoming.writer.take();
             state.note_io(id, side, "recv", [len as u64, digest(&data)]);
+            state.describe(|| WorldFact::Received(ConnectionEnd::new(id, side), len));
             drop(state);
             writer.into_iter().for_each(Waker::wake);
             return Poll::Ready(Ok(()));
@@ -214,6 +216,11 @@ impl AsyncRead for Reader {
         if let Some(broken) = conn.broken(side) {
             conn.pipes[1 - side].segments.clear();
             state.note_io(id, side, "recv-error", [broken as u64, 0]);
+            let closing = match broken {
+                io::ErrorKind::ConnectionReset => Closing::PeerReset,
+                _ => Closing::TimedOut,
+            };
+            state.describe(|| WorldFact::Closed(ConnectionEnd::new(id, side), closing));
             if broken == io::ErrorKind::ConnectionReset {
                 state.net.stats.resets += 1;
             } else {
@@ -225,6 +232,7 @@ impl AsyncRead for Reader {
         let incoming = &mut conn.pipes[1 - side];
         if incoming.segments.is_empty() && incoming.fin.as_ref().is_some_and(arrived) {
             state.note_io(id, side, "recv-end", [0, 0]);
+            state.describe(|| WorldFact::Closed(ConnectionEnd::new(id, side), Closing::PeerEnded));
             return Poll::Ready(Ok(()));
         }
 

@@ -21,6 +21,7 @@ use network::Net;
 
 use crate::entropy::{Ratio, Salt, Stream};
 use crate::executor::now_ns;
+use crate::fact::{Fact, WorldFact};
 use crate::failure::Failure;
 use crate::options::Options;
 use crate::trace::{Trace, digest};
@@ -111,6 +112,14 @@ impl State {
         }
     }
 
+    /// Describes the event that was noted last, if the run is recorded.
+    pub(crate) fn describe<F: Fact>(&mut self, fact: impl FnOnce() -> F) {
+        if self.trace.records() && !self.over {
+            let bytes = serde_json::to_vec(&fact()).expect("a fact is plain data");
+            self.trace.describe(F::NAME, bytes.into());
+        }
+    }
+
     /// Records the run's first failure and wakes the driver, which ends the run.
     pub(crate) fn fail(&mut self, failure: Failure) {
         if self.failure.is_some() || self.over {
@@ -120,6 +129,7 @@ impl State {
         if self.traces_failures {
             let text = failure.to_string();
             self.note(DRIVER, "failure", &[digest(text.as_bytes())], || text);
+            self.describe(|| WorldFact::Failed);
         }
         self.failure = Some(failure);
         if let Some(driver) = self.driver.take() {

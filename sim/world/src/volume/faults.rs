@@ -3,12 +3,14 @@
 
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use super::file_kind::FileKind;
 use crate::entropy::{Ratio, Stream};
 use crate::executor::nanos;
 
 /// The operation that a fault affects.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum DiskOp {
     /// `Storage::mount`.
     Mount,
@@ -36,7 +38,7 @@ impl DiskOp {
 }
 
 /// What a fault does.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum DiskEffect {
     /// The operation fails with EIO. A write may have written a part; a sync drops dirty pages and
     /// succeeds the next time.

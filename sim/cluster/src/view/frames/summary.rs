@@ -20,8 +20,8 @@ use milena_wire::messages::share_fetch_request::ShareFetchRequest;
 use milena_wire::messages::share_fetch_response::ShareFetchResponse;
 use milena_wire::{ApiKey, Records, decode_prefix, frame};
 
-use super::correlation;
 use super::fields::{Decoders, error_name};
+use crate::view::connections::correlation;
 
 /// What is needed to describe frames.
 #[derive(Default)]

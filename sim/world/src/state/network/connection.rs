@@ -8,6 +8,7 @@ use std::task::Waker;
 use bytes::{Bytes, BytesMut};
 
 use crate::executor::now_ns;
+use crate::fact::{ConnectionEnd, WorldFact};
 use crate::state::State;
 use crate::trace::{Data, digest};
 
@@ -202,6 +203,7 @@ impl State {
         let len = data.len();
         self.note_io(id, side, "send", [len as u64, digest(&data)]);
         self.trace.carries(|| Data::Bytes(data.clone()));
+        self.describe(|| WorldFact::Sent(ConnectionEnd::new(id, side)));
         self.tap(id, side, &data);
         self.net.stats.segments += 1;
         self.net.stats.bytes += len as u64;

@@ -7,6 +7,7 @@ use std::task::Waker;
 
 use super::connection::{CLIENT, Conn, End, SERVER};
 use crate::executor::now_ns;
+use crate::fact::{Closing, ConnectionEnd, WorldFact};
 use crate::state::State;
 
 impl State {
@@ -23,6 +24,7 @@ impl State {
         if pipe.fin.is_none() {
             pipe.fin = Some(pipe.arrival_in_order(arrives));
             self.note(from, "fin", &[id, side as u64], || format!("{id}.{side}"));
+            self.describe(|| WorldFact::Closed(ConnectionEnd::new(id, side), Closing::Own));
         }
 
         self.conn_wakers(id)
@@ -36,6 +38,7 @@ impl State {
 
         let arrives = self.arrival(from, to, 0);
         self.note(from, "reset", &[id, side as u64], || format!("{id}.{side}"));
+        self.describe(|| WorldFact::Closed(ConnectionEnd::new(id, side), Closing::Own));
 
         let conn = self.net.conns.get_mut(&id).expect("looked up above");
         match arrives {
@@ -324,6 +327,7 @@ impl State {
         let client = conn.ends[CLIENT].node;
         let woken = conn.wakers();
         self.note(client, "reset-both", &[id], || id.to_string());
+        self.describe(|| WorldFact::Closed(ConnectionEnd::new(id, CLIENT), Closing::Fault));
         woken
     }
 }

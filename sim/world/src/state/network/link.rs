@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::Net;
 use crate::entropy::{Ratio, Salt};
 use crate::executor::{nanos, now_ns};
+use crate::fact::LinkState;
 use crate::state::State;
 
 /// The first retransmission timeout; it doubles.
@@ -43,6 +44,26 @@ impl Default for Link {
             bandwidth: None,
             clogged_until: Duration::ZERO,
             busy_until_ns: 0,
+        }
+    }
+}
+
+impl Link {
+    /// What its users notice of it now.
+    pub(crate) fn state(&self) -> LinkState {
+        let is_slow = self.latency_ns.1 > Link::default().latency_ns.1
+            || self.loss != Ratio::ZERO
+            || self.bandwidth.is_some()
+            || nanos(self.clogged_until) > now_ns();
+
+        if self.blocked {
+            LinkState::Blocked
+        } else if self.segment_bytes_max.is_some() {
+            LinkState::DropsLargePackets
+        } else if is_slow {
+            LinkState::Slow
+        } else {
+            LinkState::Sound
         }
     }
 }

@@ -1,0 +1,146 @@
+//! Sentences about disks and files.
+
+use milena_world::{Data, DiskAction, DiskChange, DiskEffect, DiskError, DiskOp, WorldFact};
+
+use super::draft::{FAULT, SURPRISE};
+use super::narrator::Narrator;
+use super::words::list;
+use crate::view::recording::Known;
+
+impl Narrator<'_> {
+    pub(super) fn tell_disk_change(&mut self, change: &DiskChange) {
+        let event = self.event();
+        let machine = &*event.node;
+        let disk = format!("The disk of {machine}");
+
+        let label = match change {
+            // The files that a run begins with are no fault.
+            DiskChange::Overwritten(_) if event.at_ns == 0 => return,
+            DiskChange::Unstalled => return self.repair(format!("{disk} answers again")),
+            DiskChange::Faulty(op, effect) => {
+                let operations = plural(*op);
+                match effect {
+                    // The sentence comes when an operation fails.
+                    DiskEffect::Eio | DiskEffect::Enospc => return,
+                    DiskEffect::Slow(by) => {
+                        format!("{operations} of {machine} take {by:.1?} longer")
+                    }
+                    DiskEffect::Short => {
+                        format!("Reads of {machine} return fewer bytes than it asks for")
+                    }
+                    DiskEffect::Misdirect => {
+                        format!("A write of {machine} will land in another file")
+                    }
+                    DiskEffect::Lie => format!("Syncs of {machine} succeed without doing anything"),
+                }
+            }
+            DiskChange::Stalled => format!("{disk} hangs"),
+            DiskChange::Limited => format!("{disk} fills up"),
+            DiskChange::Corrupted(path) => format!("A bit flips in {path} on {machine}"),
+            DiskChange::Overwritten(path) => format!("{path} on {machine} gets other content"),
+            DiskChange::Removed(path) => format!("{path} disappears from {machine}"),
+            DiskChange::Unmounted => format!("{disk} is not mounted"),
+            DiskChange::Replaced => format!("{disk} is replaced by an empty one"),
+            _ => return,
+        };
+        self.fault_once("disk", label);
+    }
+
+    pub(super) fn tell_disk_begins(&mut self, disk: &str, path: &str, action: &DiskAction) {
+        let event = self.event();
+        let file = |path: &str| (event.node.to_string(), disk.to_owned(), path.to_owned());
+        let unsynced = &mut self.memory.unsynced_files;
+
+        match (action, &event.data) {
+            (DiskAction::Write(_), _) => _ = unsynced.entry(file(path)).or_default(),
+            (DiskAction::Remove, _) => _ = unsynced.remove(&file(path)),
+            (DiskAction::Rename(to), _) => {
+                unsynced.remove(&file(to));
+                if unsynced.remove(&file(path)).is_some() {
+                    unsynced.insert(file(to), Some(self.now));
+                }
+            }
+            (DiskAction::Other(DiskOp::Sync), Data::Files(paths)) => {
+                for path in paths {
+                    unsynced.remove(&file(path));
+                }
+            }
+            _ => {}
+        }
+
+        if !matches!(action, DiskAction::Other(_)) {
+            self.tell_late_cleaner(path);
+        }
+    }
+
+    pub(super) fn tell_disk_ends(&mut self, error: Option<&DiskError>) {
+        let why = match error {
+            // A node often looks for a file that need not exist, or creates a directory that may exist.
+            None | Some(DiskError::NotFound | DiskError::Exists) => return,
+            Some(DiskError::Full) => "because the disk is full",
+            Some(_) => "with an I/O error",
+        };
+        let event = self.event();
+        let Some(begin) = event.cause.map(|cause| cause as usize) else {
+            return;
+        };
+        let Known::World(WorldFact::DiskBegan { path, action, .. }) = &self.recording.known[begin]
+        else {
+            return;
+        };
+
+        let files = match &self.recording.events[begin].data {
+            Data::Files(files) if !files.is_empty() => list(files.iter().take(2)),
+            _ if path.is_empty() => "its log directory".to_owned(),
+            _ => path.clone(),
+        };
+        let operation = singular(action);
+        let sentence = format!("On {}, {operation} {files} fails {why}.", event.node);
+        if let Some(draft) = self.draft_once("disk error", FAULT, sentence) {
+            draft.step(format!("{operation} a file fails"));
+        }
+    }
+
+    /// A power loss can leave such a file empty under its new name, and the old content is gone.
+    pub(super) fn tell_unsynced_renames(&mut self, machine: &str) {
+        let power_loss = self.now;
+        let of_machine = self
+            .memory
+            .unsynced_files
+            .extract_if(.., |(node, ..), _| node == machine);
+
+        for ((_, _, path), rename) in Vec::from_iter(of_machine) {
+            let Some(rename) = rename else { continue };
+            self.now = rename;
+            let sentence =
+                format!("{machine} renames a new file to {path}, and has not synced its content.");
+            self.draft("rename", SURPRISE, sentence)
+                .step("renames a file that is not synced")
+                .is_surprise = true;
+        }
+        self.now = power_loss;
+    }
+}
+
+fn singular(action: &DiskAction) -> &'static str {
+    match action {
+        DiskAction::Write(_) => "a write to",
+        DiskAction::Rename(_) => "renaming",
+        DiskAction::CreateDirectory => "creating",
+        DiskAction::Remove => "removing",
+        DiskAction::Other(DiskOp::Sync | DiskOp::SyncDir) => "a sync of",
+        DiskAction::Other(DiskOp::Read | DiskOp::List) => "a read of",
+        DiskAction::Other(DiskOp::SetLen) => "resizing",
+        _ => "opening",
+    }
+}
+
+fn plural(op: DiskOp) -> &'static str {
+    match op {
+        DiskOp::Read => "Reads",
+        DiskOp::Write => "Writes",
+        DiskOp::Sync => "Syncs",
+        DiskOp::SyncDir => "Syncs of directories",
+        _ => "Operations on files",
+    }
+}

@@ -1,0 +1,213 @@
+//! The end of a story: what never came to an end, and the failure.
+
+use milena_wire::ApiKey;
+use milena_world::Failure;
+
+use super::draft::{ASIDE, HINT, SURPRISE, TURN};
+use super::line::Shape;
+use super::narrator::Narrator;
+use super::requests::{LONG_WAIT_NS, subject_of};
+use super::words::{list, seconds};
+use crate::facts::{LogId, Subject};
+use crate::view::brief::brief;
+use crate::view::connections::Exchange;
+use crate::view::explain::promise_of;
+
+/// What happens this often is no accident.
+const OFTEN: u32 = 5;
+/// A follower or a client that has got nowhere for this long is stuck.
+const STUCK_NS: u64 = 3 * LONG_WAIT_NS;
+/// The most characters of the message of a panic.
+const MESSAGE_CHARS_MAX: usize = 160;
+
+impl Narrator<'_> {
+    pub(super) fn tell_ending(&mut self, exchanges: &[Exchange], failure: Option<&Failure>) {
+        self.count_repetitions();
+        let Some(failure) = failure else { return };
+
+        let end = self.now;
+        for exchange in exchanges {
+            self.tell_unanswered(exchange, self.time_at(end));
+        }
+        self.now = end;
+
+        for id in Vec::from_iter(self.partitions.all.keys().cloned()) {
+            self.tell_stuck_partition(&id);
+        }
+        self.tell_failure(failure);
+    }
+
+    fn count_repetitions(&mut self) {
+        let events = self.recording.events;
+        let end_ns = self.event().at_ns;
+        let repair = self.memory.repair;
+
+        for draft in self.drafts.iter_mut().filter(|draft| draft.times > 1) {
+            let last_ns = events[draft.last].at_ns;
+            let span_ns = last_ns - events[draft.event].at_ns;
+            let is_complaint = matches!(
+                draft.kind,
+                "refusal" | "warning" | "error" | "asks for isr" | "held back"
+            );
+            let is_lasting = is_complaint && draft.times >= OFTEN && span_ns > LONG_WAIT_NS;
+            let outlasts_faults =
+                repair.is_none_or(|repair| draft.event > repair) && end_ns - last_ns < STUCK_NS;
+
+            if is_lasting && outlasts_faults {
+                draft.weight = SURPRISE;
+                draft.is_surprise = true;
+            } else if is_lasting {
+                draft.weight = draft.weight.max(ASIDE);
+            } else if draft.weight == HINT && draft.times >= OFTEN {
+                // What a node does all the time explains nothing.
+                draft.weight = 0.0;
+            }
+
+            if span_ns > 0 {
+                draft.add(&format!(
+                    "This happens {} times, until {}.",
+                    draft.times,
+                    seconds(last_ns)
+                ));
+            }
+        }
+    }
+
+    fn tell_unanswered(&mut self, exchange: &Exchange, end_ns: u64) {
+        // A Produce has its own sentence, and a fetch may wait for long.
+        let is_exempt = matches!(
+            exchange.api,
+            ApiKey::Produce | ApiKey::Fetch | ApiKey::ShareFetch
+        );
+        let Some(arrival) = exchange
+            .request
+            .received
+            .filter(|_| exchange.reply.is_none() && !is_exempt)
+        else {
+            return;
+        };
+        if end_ns - self.time_at(arrival) < STUCK_NS {
+            return;
+        }
+
+        self.now = arrival;
+        let node = self.machine_at(arrival);
+        let client = self.client_of(exchange);
+        let api = exchange.api.name();
+        let is_after_faults = self.memory.repair.is_some_and(|repair| arrival > repair);
+
+        let sentence = format!("{node} gets a request {api} of {client}, and never answers it.");
+        if let Some(draft) = self.draft_once(
+            "unanswered",
+            if is_after_faults { TURN } else { HINT },
+            sentence,
+        ) {
+            draft
+                .arrow(client, node, format!("{api}, never answered"))
+                .subjects
+                .extend(subject_of(exchange.api));
+        }
+    }
+
+    fn tell_stuck_partition(&mut self, id: &LogId) {
+        let partition = &self.partitions.all[id];
+        let end_ns = self.event().at_ns;
+        let is_calm = self
+            .memory
+            .repair
+            .is_none_or(|repair| end_ns - self.time_at(repair) > STUCK_NS);
+        let is_unused = Subject::stored_in(&id.name).is_some() && partition.written.is_empty();
+        if partition.assigned.is_empty()
+            || is_unused
+            || !is_calm
+            || self.partitions.deleted.contains(&id.topic_id)
+        {
+            return;
+        }
+
+        let title = self.partitions.title(id);
+        let Some(leader) = partition.leader.map(|leader| self.node(leader)) else {
+            let sentence = format!("At the end, {title} still has no leader.");
+            self.draft("stuck", TURN, sentence)
+                .of_log(id)
+                .row(Shape::Decision, format!("{title} still has no leader"));
+            return;
+        };
+        let Some(own) = partition.replicas.get(&leader) else {
+            return;
+        };
+
+        let mut problems = Vec::new();
+        for member in &partition.assigned {
+            let follower = self.node(*member);
+            if follower == leader || self.memory.away.contains(&follower) {
+                continue;
+            }
+
+            let fetch = self.memory.fetched.get(&(id.clone(), follower.clone()));
+            let fetched_ns = fetch.map_or(0, |(_, event)| self.time_at(*event));
+            let end = partition
+                .replicas
+                .get(&follower)
+                .map_or(0, |replica| replica.offsets.end);
+            let is_in_sync = partition.isr.contains(member);
+
+            if end < own.offsets.end && end_ns - fetched_ns > STUCK_NS {
+                problems.push(format!(
+                    "{follower} ends at offset {end}, and has not fetched it since {}",
+                    seconds(fetched_ns)
+                ));
+            } else if !is_in_sync && end == own.offsets.end && self.memory.repair.is_some() {
+                problems.push(format!("{follower} has all records, but is not in the ISR"));
+            }
+        }
+        if problems.is_empty() {
+            return;
+        }
+
+        let sentence = format!(
+            "At the end, {leader} leads {title} with the high watermark {} and the log end {}. {}.",
+            own.high_watermark,
+            own.offsets.end,
+            list(problems)
+        );
+        let draft = self.draft("stuck", SURPRISE, sentence).of_log(id);
+        draft.machine.clear();
+        draft
+            .row(
+                Shape::Decision,
+                format!("The followers of {title} are stuck"),
+            )
+            .is_surprise = true;
+    }
+
+    fn tell_failure(&mut self, failure: &Failure) {
+        let (sentence, label) = match failure {
+            Failure::Oracle { oracle, .. } => {
+                let promise = promise_of(oracle)
+                    .map(|promise| format!(": {promise}"))
+                    .unwrap_or_default();
+                (
+                    format!("The check `{oracle}` fails."),
+                    format!("Broken promise `{oracle}`{promise}"),
+                )
+            }
+            Failure::Panic {
+                node,
+                task,
+                message,
+                ..
+            } => (
+                format!("{node} panics in its task `{task}`."),
+                format!("{node} panics: {}", brief(message, MESSAGE_CHARS_MAX)),
+            ),
+            _ => (
+                "The run does not come to its end.".to_owned(),
+                "The run does not end".to_owned(),
+            ),
+        };
+        self.draft("failure", SURPRISE, sentence)
+            .row(Shape::Failure, label)
+            .is_surprise = true;
+    }
+}

@@ -1,0 +1,217 @@
+//! Goes through the facts of a run, and hands each to the part that drafts its sentences. Those
+//! parts see the partitions as they were just before the fact.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use milena_world::{Event, FACT, Failure, LinkState, WorldFact};
+
+use super::draft::Draft;
+use super::partitions::Partitions;
+use super::words;
+use crate::cluster::client_traffic::{ErrorReader, error_readers};
+use crate::facts::{ClusterFact, LogId};
+use crate::view::connections::{self, Exchange};
+use crate::view::recording::{Known, Recording};
+
+pub(super) struct Narrator<'r> {
+    pub recording: &'r Recording<'r>,
+    /// The index of the event that is being told.
+    pub now: usize,
+    pub partitions: Partitions,
+    pub drafts: Vec<Draft>,
+    pub memory: Memory,
+    /// The name of each node by its id.
+    names: BTreeMap<i32, String>,
+    /// The draft of each sentence that is told once however often it happens.
+    folded: BTreeMap<String, usize>,
+    pub error_readers: BTreeMap<milena_wire::ApiKey, ErrorReader>,
+}
+
+/// The machines at the two ends of a link, the sender first.
+pub(super) type Link = (String, String);
+
+/// What later sentences refer to.
+#[derive(Default)]
+pub(super) struct Memory {
+    /// The event at which all faults have ended.
+    pub repair: Option<usize>,
+    /// The draft of the last fault of the plan, which says less than the draft of its effect.
+    pub fault: Option<usize>,
+    /// The machines that have started, and those that have served.
+    pub booted: BTreeSet<String>,
+    pub served: BTreeSet<String>,
+    /// The nodes that do not serve now.
+    pub away: BTreeSet<String>,
+    /// What nodes warn of at their first start, which is about their settings.
+    pub first_warnings: BTreeSet<String>,
+    pub links: BTreeMap<Link, LinkState>,
+    /// The draft of the last change of links, with the links that have changed with it.
+    pub changed_links: Option<(usize, LinkState, BTreeSet<Link>)>,
+    /// The files with unsynced writes by machine, disk and path, and the event that renamed each.
+    pub unsynced_files: BTreeMap<(String, String, String), Option<usize>>,
+    /// The settings with which each topic was created.
+    pub new_settings: BTreeMap<String, Vec<String>>,
+    /// The log that each task cleans.
+    pub cleanings: BTreeMap<u64, LogId>,
+    /// The tasks that apply retention at the moment.
+    pub retaining: BTreeSet<u64>,
+    /// For each follower of a log: the end that it has last reported, and at which event.
+    pub fetched: BTreeMap<(LogId, String), (i64, usize)>,
+    /// The followers that were told that their log diverges from the leader's, and have not truncated it yet.
+    pub diverged: BTreeSet<(LogId, String)>,
+    /// The client that has first sent each content to a log, and at which event.
+    pub first_sent: BTreeMap<(LogId, u64), (String, usize)>,
+    /// The highest latest offset that any client was told.
+    pub latest: BTreeMap<LogId, i64>,
+    /// The draft of each Produce, by the event that has sent it and by its log.
+    pub requests: BTreeMap<(usize, LogId), usize>,
+}
+
+impl<'r> Narrator<'r> {
+    pub fn new(recording: &'r Recording<'r>) -> Narrator<'r> {
+        let mut names = BTreeMap::new();
+        for (_, _, known) in recording.iter() {
+            if let Some(ClusterFact::Serves { name, id }) = known.of_cluster() {
+                names.entry(*id).or_insert_with(|| name.clone());
+            }
+        }
+
+        Narrator {
+            recording,
+            now: 0,
+            partitions: Partitions::default(),
+            drafts: Vec::new(),
+            memory: Memory::default(),
+            names,
+            folded: BTreeMap::new(),
+            error_readers: error_readers(),
+        }
+    }
+
+    /// The drafts of the whole run.
+    pub fn tell_all(mut self, failure: Option<&Failure>) -> Vec<Draft> {
+        let recording = self.recording;
+        let exchanges = connections::exchanges(&connections::frames(recording));
+
+        // A request counts when it arrives, and a reply when it leaves.
+        let mut arrivals: BTreeMap<usize, Vec<&Exchange>> = BTreeMap::new();
+        let mut replies: BTreeMap<usize, Vec<&Exchange>> = BTreeMap::new();
+        for exchange in &exchanges {
+            if let Some(arrival) = exchange.request.received {
+                arrivals.entry(arrival).or_default().push(exchange);
+            }
+            if let Some(reply) = &exchange.reply {
+                replies.entry(reply.sent).or_default().push(exchange);
+            }
+        }
+
+        // The turn in which a run fails goes on, and a check of a reply may come before its send.
+        for (index, event, known) in recording.iter() {
+            self.now = index;
+            for exchange in arrivals.get(&index).into_iter().flatten() {
+                self.tell_request(exchange);
+            }
+            for exchange in replies.get(&index).into_iter().flatten() {
+                self.tell_reply(exchange);
+            }
+
+            self.tell(known);
+            self.partitions.follow(event, known);
+        }
+
+        let mut events = recording.events.iter();
+        if let Some(last) = events.rposition(|event| event.kind != FACT) {
+            self.now = last;
+            self.tell_ending(&exchanges, failure);
+        }
+        self.drafts
+    }
+
+    fn tell(&mut self, known: &Known) {
+        match known {
+            Known::Nothing => {}
+            Known::World(WorldFact::DiskBegan { disk, path, action }) => {
+                self.tell_disk_begins(disk, path, action)
+            }
+            Known::World(WorldFact::DiskEnded(error)) => self.tell_disk_ends(error.as_ref()),
+            Known::World(WorldFact::DiskChanged(_, change)) => self.tell_disk_change(change),
+            Known::World(fact) => self.tell_of_world(fact),
+            Known::Cluster(fact) => match &**fact {
+                ClusterFact::Log(log) => self.tell_log(log),
+                ClusterFact::Replica(id, step) => self.tell_replica(id, step),
+                ClusterFact::Metadata(change) => self.tell_decision(change),
+                fact => self.tell_of_process(fact),
+            },
+        }
+    }
+
+    /// The event that is being told.
+    pub fn event(&self) -> &'r Event {
+        &self.recording.events[self.now]
+    }
+
+    /// The machine of the event with this index.
+    pub fn machine_at(&self, index: usize) -> &'r str {
+        &self.recording.events[index].node
+    }
+
+    pub fn time_at(&self, index: usize) -> u64 {
+        self.recording.events[index].at_ns
+    }
+
+    /// The name of the node with this id.
+    pub fn node(&self, id: i32) -> String {
+        let name = self.names.get(&id).cloned();
+        name.unwrap_or_else(|| format!("n{id}"))
+    }
+
+    pub fn nodes(&self, ids: &[i32]) -> String {
+        words::list(ids.iter().map(|id| self.node(*id)))
+    }
+
+    /// Drafts a sentence about the current event.
+    pub fn draft(&mut self, kind: &'static str, weight: f64, sentence: String) -> &mut Draft {
+        let event = self.event();
+        let machine = match &*event.node {
+            "world" => self.recording.machine_of(event),
+            machine => machine,
+        };
+
+        self.drafts.push(Draft {
+            event: self.now,
+            last: self.now,
+            times: 1,
+            kind,
+            machine: machine.to_owned(),
+            weight,
+            is_surprise: false,
+            sentence,
+            rows: Vec::new(),
+            subjects: Vec::new(),
+            log: None,
+            offsets: None,
+            request: None,
+        });
+        self.drafts.last_mut().expect("it was just pushed")
+    }
+
+    /// As [`Narrator::draft`], but a repetition is only counted, and returns nothing. Counting begins
+    /// anew at the repair, since what still repeats after it has no fault for an excuse.
+    pub fn draft_once(
+        &mut self,
+        kind: &'static str,
+        weight: f64,
+        sentence: String,
+    ) -> Option<&mut Draft> {
+        let key = format!("{} {sentence}", self.memory.repair.is_some());
+        if let Some(index) = self.folded.get(&key) {
+            let first = &mut self.drafts[*index];
+            first.times += 1;
+            first.last = self.now;
+            return None;
+        }
+
+        self.folded.insert(key, self.drafts.len());
+        Some(self.draft(kind, weight, sentence))
+    }
+}
