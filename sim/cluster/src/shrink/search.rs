@@ -86,15 +86,16 @@ impl<'a> Search<'a> {
         self.fails_at.as_micros() as u64
     }
 
-    /// Takes the first of `candidates` that fails with the seed of the smallest plan.
-    pub(super) fn attempt_once(&mut self, candidates: &[Sheet]) -> io::Result<()> {
+    /// Takes the first of `candidates` that fails with the seed of the smallest plan, and returns
+    /// whether one did.
+    pub(super) fn attempt_once(&mut self, candidates: &[Sheet]) -> io::Result<bool> {
         let mut plans = Vec::new();
         for plan in candidates.iter().filter_map(|sheet| self.plan_of(sheet)) {
             if !self.seeds_tried(&plan).contains(&plan.seed) && !plans.contains(&plan) {
                 plans.push(plan);
             }
         }
-        self.run(&plans).map(drop)
+        Ok(self.run(&plans)?.is_some())
     }
 
     /// Takes the first of `candidates` that fails, and returns its index. Each runs as often as it

@@ -15,6 +15,7 @@ pub(super) type Steps = &'static [(&'static str, fn(&mut Search<'_>) -> io::Resu
 /// The steps that remove faults and operations.
 pub(super) const CONTENTS: Steps = &[
     ("what follows the failure", after),
+    ("what follows its cause", after_cause),
     ("machines, and all faults", large_parts),
     ("kinds of faults and acts", kinds),
     ("what follows the failure", after),
@@ -35,6 +36,8 @@ const BRIEFLY: f64 = 0.5;
 const THOROUGHLY: f64 = 1.0;
 /// The lines of faults and of clients.
 const CONTENT_WORDS: [&str; 4] = ["fault", "act", "producer", "reader"];
+/// A shorter span of virtual time is not worth a run.
+const SHORTEST_CUT_US: u64 = 50_000;
 /// With more such lines than this, whole kinds are cut first.
 const FEW_LINES: usize = 8;
 /// Into how many groups the steps of a line are divided, at first and at most.
@@ -64,27 +67,15 @@ fn after(search: &mut Search<'_>) -> io::Result<()> {
         return Ok(());
     }
 
-    let mut later = sheet.lines_of(&["fault", "act"]);
-    later.retain(|index| sheet.0[*index].number("at_us") > at_us);
-
     // A margin lets the failure come a little later in the smaller plans.
+    let later = lines_after(&sheet, at_us);
     let end_us = safety_us.min(at_us + at_us / 8 + 1_000);
     let percent = (end_us * 100).div_ceil(safety_us);
     if later.is_empty() && percent > 90 {
         return Ok(());
     }
 
-    // If the lines of the set-up stay, the run is the same up to the failure.
-    let set_up = search.best.set_up();
-    let mut needless = Vec::new();
-    for index in later.iter().rev() {
-        needless.push(*index);
-        let rest = sheet.without_lines(&needless).plan(0);
-        if rest.is_none_or(|rest| rest.set_up() != set_up) {
-            needless.pop();
-        }
-    }
-
+    let needless = not_of_set_up(&search.best, &later);
     let shortened = |dropped: &[usize]| {
         let rest = sheet.without_lines(dropped);
         rest.retimed(safety_us, |us| us.min(end_us))
@@ -94,7 +85,52 @@ fn after(search: &mut Search<'_>) -> io::Result<()> {
         shortened(&needless).with_lower_counts(percent),
         shortened(&needless),
         sheet.without_lines(&later),
-    ])
+    ])?;
+    Ok(())
+}
+
+/// Removes what happens between the cause of the failure and its discovery. The run stays the same
+/// up to each cut, so this needs no luck, and a bisection finds the time of the cause.
+fn after_cause(search: &mut Search<'_>) -> io::Result<()> {
+    let mut too_early_us = 0;
+    let mut late_enough_us = search.fails_at_us().min(search.best.safety_ms * 1_000);
+    while late_enough_us - too_early_us > (late_enough_us / 8).max(SHORTEST_CUT_US) {
+        let middle_us = too_early_us.midpoint(late_enough_us);
+        let sheet = search.sheet();
+        let needless = not_of_set_up(&search.best, &lines_after(&sheet, middle_us));
+        let fewer = sheet.without_lines(&needless);
+        let shorter = fewer.retimed(search.best.safety_ms * 1_000, |us| us.min(middle_us));
+
+        if search.attempt_once(&[shorter, fewer])? {
+            late_enough_us = middle_us;
+        } else {
+            too_early_us = middle_us;
+        }
+    }
+    Ok(())
+}
+
+/// The indices of the faults and acts that are later than `at_us`.
+fn lines_after(sheet: &Sheet, at_us: u64) -> Vec<usize> {
+    let mut later = sheet.lines_of(&["fault", "act"]);
+    later.retain(|index| sheet.0[*index].number("at_us") > at_us);
+    later
+}
+
+/// Those of the `lines` of `plan` that can go together without a change of any earlier event.
+fn not_of_set_up(plan: &Plan, lines: &[usize]) -> Vec<usize> {
+    let sheet = Sheet::of(plan);
+    let set_up = plan.set_up();
+
+    let mut needless = Vec::new();
+    for index in lines.iter().rev() {
+        needless.push(*index);
+        let rest = sheet.without_lines(&needless).plan(plan.seed);
+        if rest.is_none_or(|rest| rest.set_up() != set_up) {
+            needless.pop();
+        }
+    }
+    needless
 }
 
 /// Removes all faults, all nodes but one, services, separate controllers and the last restart.
@@ -208,8 +244,7 @@ fn time(search: &mut Search<'_>) -> io::Result<()> {
 
         let mut candidates = Vec::new();
         for (from, to) in [(0, safety_us), (0, first_us), (last_us, safety_us)] {
-            // Less than a tenth, or than 50 ms, is not worth a run.
-            if (to - from) / 2 >= (safety_us / 10).max(50_000) {
+            if (to - from) / 2 >= (safety_us / 10).max(SHORTEST_CUT_US) {
                 let halved = |us: u64| us - (us.clamp(from, to) - from) / 2;
                 candidates.push(sheet.retimed(safety_us, halved));
             }
@@ -225,11 +260,16 @@ fn time(search: &mut Search<'_>) -> io::Result<()> {
 /// Removes as many lines as possible that begin with one of `words`.
 fn remove_lines(search: &mut Search<'_>, words: &[&str]) -> io::Result<()> {
     let sheet = search.sheet();
-    let indices = sheet.lines_of(words).into_iter();
-    let items = indices.map(|index| (index, weight(&sheet.0[index])));
-    search
-        .minimise(items.collect(), Sheet::without_lines)
-        .map(drop)
+    let safety_us = (search.best.safety_ms * 1_000) as f64;
+
+    // Late lines are tried first, since more of the run stays as it is without them.
+    let mut items = Vec::new();
+    for index in sheet.lines_of(words) {
+        let line = &sheet.0[index];
+        let lateness = line.number("at_us") as f64 / safety_us;
+        items.push((index, weight(line) * (1.0 + lateness)));
+    }
+    search.minimise(items, Sheet::without_lines).map(drop)
 }
 
 fn lines(search: &mut Search<'_>) -> io::Result<()> {
