@@ -13,6 +13,7 @@ pub mod campaign;
 mod checkout;
 #[cfg(feature = "command-line")]
 pub mod command;
+pub mod drawings;
 pub mod guarantees;
 pub mod museum;
 #[cfg(feature = "command-line")]

@@ -1,4 +1,4 @@
-"""The drawings and quotations of "How Kafka works" are current, and the manual builds as a site."""
+"""The quotations of "How Kafka works" are current, and the manual builds as a site."""
 
 import os
 import re
@@ -15,10 +15,6 @@ def run_tool(name: str, *arguments: str, **variables: str) -> None:
     command = [sys.executable, "-B", str(ROOT / "docs/tools" / name), *arguments]
     done = subprocess.run(command, env=os.environ | variables, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
-
-
-def test_the_drawings_show_what_the_simulator_does() -> None:
-    run_tool("drawings.py", "--check")
 
 
 def test_the_chapters_quote_their_scenarios() -> None:

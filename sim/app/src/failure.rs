@@ -10,7 +10,9 @@ use super::choice::PLAN_VARIABLE;
 use super::run::Outcome;
 use milena_sim_cluster::plan::{Machine, Plan};
 use milena_sim_cluster::run::DOUBLE_RUN;
-use milena_sim_cluster::view::{About, LINE_HEADER, Layer, Moment, View, page, short_line};
+use milena_sim_cluster::view::{
+    About, LINE_HEADER, Layer, Moment, Telling, View, page_with_story, short_line,
+};
 
 /// The rule that a run breaks if its virtual time stands still.
 const BLOCKED: &str = "blocked";
@@ -137,7 +139,10 @@ impl Failure {
                 self.events = broken.events.iter().map(line).collect();
             }
             self.hash = Some(result.hash);
-            self.page = self.write(&format!("{name}.html"), &page(&view, &about));
+
+            let telling = Telling::of(&result.trace, result.failure.as_ref());
+            let page = page_with_story(&view, &about, &telling);
+            self.page = self.write(&format!("{name}.html"), &page);
         }
         self
     }

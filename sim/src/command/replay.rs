@@ -12,14 +12,13 @@ use super::drawing::Drawing;
 use super::input::{Input, read_text};
 use super::{Problem, commit, program};
 use crate::campaign::{self, Report};
-use crate::observation::Stall;
 use crate::plan::drills::COMPARED;
 use crate::plan_file::SavedPlan;
 use crate::run::{How, Outcome, execute};
 use crate::scenario::{self, Scenario};
 use crate::view::{
-    About, Explanation, Filter, LINE_HEADER, Layer, LogLevels, Story, View, browser, line, page,
-    picture, step,
+    About, Explanation, Filter, LINE_HEADER, Layer, LogLevels, Story, Telling, View, browser, line,
+    page_with_story, picture, step,
 };
 
 const EXAMPLES: &str = "\
@@ -35,7 +34,8 @@ Examples:
   cargo sim replay 42 --log n1=debug                  with the node's log
   cargo sim replay 42 --nodes 3                       in a cluster of three nodes
   cargo sim replay 42 --focus groups                  as in `run --focus groups`
-  cargo sim replay 42 --html run.html                 a page for a browser";
+  cargo sim replay 42 --html run.html                 a page for a browser
+  cargo sim replay 42 --svg run.svg                   the story as a sequence drawing";
 
 /// The most events in the outline of a run.
 const OUTLINE_EVENTS_MAX: usize = 30;
@@ -92,6 +92,9 @@ pub(super) struct Replay {
     /// Which part of the page the picture shows: the text after `#` in the page's address.
     #[arg(long, value_name = "PLACE", requires = "picture", default_value = "")]
     look: String,
+    /// Write the story as a sequence drawing.
+    #[arg(long, value_name = "OUT", conflicts_with_all = ["step", "why", "events"])]
+    svg: Option<PathBuf>,
     /// Check this rule only.
     #[arg(long, value_name = "ORACLE")]
     only: Option<String>,
@@ -149,11 +152,9 @@ enum Source<'a> {
 
 /// The run of a plan or a scenario.
 struct Replayed<'a> {
-    title: String,
     /// The plan or the scenario.
     text: String,
     result: &'a RunResult,
-    longest_stall: Option<Stall>,
     /// Lines about the whole run.
     totals: Vec<String>,
     has_passed: bool,
@@ -247,14 +248,12 @@ fn replay_plan(replay: &Replay, saved: SavedPlan) -> Result<bool, Problem> {
     };
     let outcome = execute(saved.plan, &how);
     let replayed = Replayed {
-        title: format!("seed {}", outcome.plan.seed),
         text: outcome.plan.to_string(),
         result: &outcome.result,
-        longest_stall: outcome.counts.longest_stall,
         totals: totals(&outcome),
         has_passed: outcome.result.failure.is_none(),
     };
-    present(replay, &replayed)?;
+    present(replay, &replayed, || page_of(&outcome))?;
 
     if let Some(broke) = saved.broke {
         if let Some(differs) = super::differs(&broke.commit) {
@@ -282,14 +281,13 @@ fn replay_scenario(
     let played = scenario::play(scenario);
     let differences = scenario::differences(file, scenario, &played);
     let replayed = Replayed {
-        title: file.display().to_string(),
-        text,
+        text: text.clone(),
         result: &played.result,
-        longest_stall: None,
         totals: vec![format!("{} commands", played.said.len())],
         has_passed: differences.is_empty(),
     };
-    present(replay, &replayed)?;
+    let page = || super::scenario::page_of(file, text, scenario, &played);
+    present(replay, &replayed, page)?;
 
     for difference in differences {
         say!("{difference}");
@@ -297,8 +295,14 @@ fn replay_scenario(
     Ok(replayed.has_passed)
 }
 
-/// Shows the run as a page or as text.
-fn present(replay: &Replay, run: &Replayed) -> Result<(), Problem> {
+/// Shows the run as a page or as text, and writes its drawing if requested.
+fn present(replay: &Replay, run: &Replayed, page: impl FnOnce() -> String) -> Result<(), Problem> {
+    if let Some(file) = &replay.svg {
+        let written = std::fs::write(file, run.story().drawing());
+        written.map_err(|error| format!("{}: {error}", file.display()))?;
+        say!("{} shows the story as a drawing\n", file.display());
+    }
+
     let Some(file) = &replay.html else {
         // Standard output is buffered by lines, which is what stepping needs.
         if replay.step {
@@ -310,14 +314,20 @@ fn present(replay: &Replay, run: &Replayed) -> Result<(), Problem> {
         return check_written(out.flush());
     };
 
-    let view = View::of(&run.result.trace);
-    let title = run.title.clone();
+    write_page(&page(), file, replay.picture.as_deref(), &replay.look)
+}
+
+fn page_of(outcome: &Outcome) -> String {
+    let result = &outcome.result;
+    let view = View::of(&result.trace);
+    let title = format!("seed {}", outcome.plan.seed);
     let about = About {
-        stall: run.longest_stall,
-        ..About::of(run.result, &view, title, run.text.clone(), commit())
+        stall: outcome.counts.longest_stall,
+        ..About::of(result, &view, title, outcome.plan.to_string(), commit())
     };
-    let text = page(&view, &about);
-    write_page(&text, file, replay.picture.as_deref(), &replay.look)
+
+    let telling = Telling::of(&result.trace, result.failure.as_ref());
+    page_with_story(&view, &about, &telling)
 }
 
 /// A closed pipe is ignored; any other error is returned.

@@ -92,6 +92,15 @@ impl Scenario {
             .collect()
     }
 
+    /// The prose before each command, and then the prose after the last one.
+    pub fn comments(&self) -> Vec<String> {
+        let comment = |lines: &Vec<String>| {
+            let prose = Vec::from_iter(lines.iter().map(|line| prose_of(line)));
+            prose.join("\n").trim().to_owned()
+        };
+        self.between.iter().map(comment).collect()
+    }
+
     /// The text with new output of the commands.
     pub fn rewritten(&self, outputs: &[String]) -> String {
         let mut text = String::new();

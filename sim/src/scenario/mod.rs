@@ -51,6 +51,14 @@ pub struct Played {
     pub result: RunResult,
 }
 
+impl Played {
+    /// The index of the event at which each command begins, as far as the run has come.
+    pub fn command_events(&self) -> Vec<usize> {
+        let events = &self.result.trace;
+        Vec::from_iter((0..events.len()).filter(|index| events[*index].kind == "scenario"))
+    }
+}
+
 /// Runs a scenario.
 pub fn play(scenario: &Scenario) -> Played {
     play_with(scenario, |_| {})

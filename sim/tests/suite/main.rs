@@ -7,6 +7,7 @@ mod bench;
 mod companions;
 mod control_plane;
 mod double_run;
+mod drawings;
 mod drills;
 mod explain;
 mod floors;

@@ -1,6 +1,6 @@
 //! Shows a run after its end, from the recorded list of events and their facts (`recording.rs`).
 //!
-//! - A [`Story`] tells the run in about twenty sentences.
+//! - A [`Story`] tells the run in about twenty sentences, or as a drawing (`drawing.rs`).
 //! - A [`View`] has a moment for each event (`read.rs`), with its layer, subject and causes. Moments
 //!   are shown as lines (`text.rs`), step by step (`step.rs`) or as a page (`page.rs`).
 
@@ -8,6 +8,7 @@ mod brief;
 mod browser;
 mod cause;
 mod connections;
+mod drawing;
 mod evidence;
 mod explain;
 mod frames;
@@ -31,7 +32,7 @@ pub use browser::{browser, dump, picture};
 pub use explain::{Explanation, MESSAGE_CHARS_MAX, promise_of};
 pub use frames::Names as FrameNames;
 pub use layer::Layer;
-pub use page::{About, MOMENTS_MAX, page};
+pub use page::{About, MOMENTS_MAX, Telling, page, page_with_story};
 pub use step::step;
 pub use story::{Line, ReplicaState, Row, Scope, Shape, Story};
 pub use text::{Filter, LINE_HEADER, LogLevels, line, short_line};

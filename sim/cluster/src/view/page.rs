@@ -1,5 +1,9 @@
 //! A run as a single HTML page that loads nothing else. The page only draws: events, causes and
 //! layers are computed before.
+//!
+//! It has two views: the story (`telling.rs`, `story.js`), and the timeline of all events (`page.js`).
+
+mod telling;
 
 use std::collections::BTreeMap;
 
@@ -9,6 +13,8 @@ use serde_json::{Value, json};
 use super::cause::is_visible;
 use super::{Explanation, Layer, View};
 use crate::observation::Stall;
+
+pub use telling::Telling;
 
 /// The most events on a page, so that browsers stay fast.
 pub const MOMENTS_MAX: usize = 200_000;
@@ -57,27 +63,49 @@ impl About {
     }
 }
 
-/// The page.
+/// A page that has only the timeline.
 pub fn page(view: &View, about: &About) -> String {
-    let data = data(view, about).to_string();
+    html(view, about, None)
+}
+
+/// A page that opens with the story of the run, and has the timeline as its second view.
+pub fn page_with_story(view: &View, about: &About, telling: &Telling) -> String {
+    html(view, about, Some(telling))
+}
+
+fn html(view: &View, about: &About, telling: Option<&Telling>) -> String {
+    let visible: Vec<usize> = (0..view.moments.len())
+        .filter(|index| is_visible(&view.moments[*index]))
+        .collect();
+    let left_out = visible.len().saturating_sub(MOMENTS_MAX);
+    let kept = &visible[left_out..];
+    let nearest = nearest_shown(view, kept);
 
     // `</script>` would end the script that contains the data, and `<!--<script>` would keep it open
-    let data = data.replace('<', "\\u003c");
+    let as_script = |data: Value| data.to_string().replace('<', "\\u003c");
+    let data = as_script(data(view, about, kept, &nearest, left_out));
+    let story = as_script(json!(telling.map(|telling| telling.data(&nearest))));
     let title = about.title.replace('&', "&amp;").replace('<', "&lt;");
+
+    // In the order of the page. What is filled in is not searched, since it can contain any text.
     let parts = [
         ("{{title}}", title.as_str()),
         ("{{css}}", include_str!("page/page.css")),
-        ("{{js}}", include_str!("page/page.js")),
+        ("{{story-css}}", include_str!("page/story.css")),
         ("{{data}}", data.as_str()),
+        ("{{story}}", story.as_str()),
+        ("{{story-js}}", include_str!("page/story.js")),
+        ("{{js}}", include_str!("page/page.js")),
     ];
 
-    let mut page = include_str!("page/page.html").to_owned();
+    let mut page = String::new();
+    let mut rest = include_str!("page/page.html");
     for (name, text) in parts {
-        assert_eq!(page.matches(name).count(), 1, "{name} is in the page once");
-        page = page.replacen(name, text, 1);
+        let (before, after) = rest.split_once(name).expect("the page has each part");
+        page.extend([before, text]);
+        rest = after;
     }
-
-    page
+    page + rest
 }
 
 /// Words by number, since a page has each word only once.
@@ -101,17 +129,16 @@ impl Words {
     }
 }
 
-fn data(view: &View, about: &About) -> Value {
-    let visible: Vec<usize> = (0..view.moments.len())
-        .filter(|index| is_visible(&view.moments[*index]))
-        .collect();
-    let left_out = visible.len().saturating_sub(MOMENTS_MAX);
-    let kept = &visible[left_out..];
-
-    let nearest = nearest_shown(view, kept);
+fn data(
+    view: &View,
+    about: &About,
+    kept: &[usize],
+    nearest: &[Option<usize>],
+    left_out: usize,
+) -> Value {
     let mut columns = Columns::default();
     for index in kept {
-        columns.push(view, *index, &nearest);
+        columns.push(view, *index, nearest);
     }
 
     let simulated_us = about.simulated_ns / 1_000;

@@ -1,7 +1,8 @@
 'use strict';
-// Draws a run. The state is the visible part of the run and the selected event. Both are in the fragment of the
+// Draws the timeline of a run. The state is the visible part of the run and the selected event. Both are in the fragment of the
 // address, so that it can be shared: #q=…&hit=…&step=…&t=from,to
 const D = JSON.parse(document.getElementById('run').textContent);
+const STORY = JSON.parse(document.getElementById('story-data').textContent) ?? { lines: [], commands: [], cuts: [] };
 const N = D.t.length, END = Math.max(D.about.simulated, N ? D.t[N - 1] : 0, 1);
 const $ = id => document.getElementById(id);
 const C = { ink: '#1c2127', soft: '#5b6470', faint: '#98a0aa', line: '#e4e6e9', blue: '#1f5fa8', green: '#2f7d57',
@@ -100,6 +101,7 @@ for (let i = 0; i < N; i++) {
     case 'pause': state(n, t, 'paused'); break;
     case 'resume': state(n, t, 'up'); break;
     case 'failure': broken = i; break;
+    case 'untrue': if (broken < 0) broken = i; break;
     case 'request-in': case 'reply-in': if (D.c[i].length) messages.push([D.c[i][0], i]); break;
     case 'synced': case 'sync-fails': case 'sync-names-ok':
       if (D.c[i].length) (syncs[n] ??= []).push([D.t[D.c[i][0]], t, k === 'sync-fails', i]); break;
@@ -114,6 +116,17 @@ for (let i = 0; i < N; i++) {
       faults.push({ from: t, to: Math.min(END, t + last), label: subject(i) || d, at: i });
     }
   }
+}
+const cuts = STORY.cuts.map(cut => ({ ...cut, to: cut.to ?? END }));
+// a scenario has no plan that lists its faults, so they come from its story
+if (!faults.length) for (const told of STORY.lines.filter(told => told.fault)) {
+  const ends = cuts.filter(cut => cut.from === told.us && cut.to > told.us).map(cut => cutEnd(cut));
+  faults.push({ from: told.us, to: ends.length ? Math.min(...ends) : told.us, label: told.fault, at: told.shown ?? -1 });
+}
+// a further cut of the same machine does not end this one
+function cutEnd(cut) {
+  const next = cuts.find(other => other.machine === cut.machine && other.from === cut.to && cut.others.every(n => other.others.includes(n)));
+  return next && next.to > cut.to ? cutEnd(next) : cut.to;
 }
 messages.sort((a, b) => D.t[a[0]] - D.t[b[0]]);
 const messageMax = messages.reduce((m, [a, b]) => Math.max(m, D.t[b] - D.t[a]), 0);
@@ -131,7 +144,7 @@ for (const f of faults) {
 }
 
 // ---- lanes: each is a strip with tracks of events ---------------------------------------------------------------
-const GUTTER = 128, RULER = 26;
+const GUTTER = 128, RULER = 26, COMMANDS = STORY.commands.length ? 26 : 0;
 let lanes = [], height = RULER, PART = 50, CLIENT = 34;
 function lane(label, h, more) {
   const l = { label, y: height, h, tracks: [], ...more };
@@ -152,10 +165,11 @@ function track(l, dy, color, shape, test, layerName) {
 }
 // partitions share the remaining height
 function layout(room) {
-  const base = RULER + (faults.length ? Math.max(1, rowEnds.length) * 17 + 10 : 0) + clientNames.length * 34 + serverNames.length * 72;
+  const base = RULER + COMMANDS + (faults.length ? Math.max(1, rowEnds.length) * 17 + 10 : 0) + clientNames.length * 34 + serverNames.length * 72;
   PART = Math.max(50, Math.min(130, Math.floor((room - base - 8) / Math.max(1, parts.size))));
   lanes = []; height = RULER;
   if (faults.length) lane('Faults', Math.max(1, rowEnds.length) * 17 + 10, { faults: true });
+  if (COMMANDS) track(lane('Commands', COMMANDS, { commands: true }), 13, C.soft, 'ring', i => kind(i) === 'scenario', 'story');
   for (const n of clientNames) {
     const l = lane(n, 34, { node: n, client: true });
     const at = (...ks) => { const s = new Set(ks); return i => node(i) === n && s.has(kind(i)); };
@@ -212,7 +226,7 @@ const tAt = px => from + (px - GUTTER) / (width - GUTTER - 8) * (to - from);
 
 let due = false;
 function redraw() {
-  if (due) return;
+  if (due || $('timeline').hidden) return;
   due = true;
   requestAnimationFrame(() => { due = false; draw(); drawOver(); });
 }
@@ -223,6 +237,7 @@ function size(c, w, h) {
   c.getContext('2d').setTransform(r, 0, 0, r, 0, 0);
 }
 function resize() {
+  if ($('timeline').hidden) return;
   width = $('scroll').clientWidth;
   layout($('scroll').clientHeight);
   size(canvas, width, Math.max(height + 8, $('scroll').clientHeight));
@@ -253,7 +268,7 @@ function draw() {
     g.fillStyle = C.soft; g.fillText(label(t, by), px + 4, 16);
   }
   for (const l of lanes) {
-    if (l.faults) drawFaults(l); else if (l.part) { scale(l); drawPart(l); } else drawNode(l);
+    if (l.faults) drawFaults(l); else if (l.part) { scale(l); drawPart(l); } else if (l.commands) drawCommands(l); else { drawNode(l); drawCuts(l); }
   }
   if (shown.has('wire')) drawMessages();
   for (const l of lanes) for (const t of l.tracks) if (shown.has(t.layer)) drawTrack(t);
@@ -295,6 +310,25 @@ function drawFaults(l) {
     g.fillStyle = color + '0b'; g.fillRect(a, l.y + l.h, b - a, height - l.y - l.h);
     const room = nextInRow(f) - a - 8;
     if (room > 24) { g.fillStyle = '#7c241d'; g.fillText(clip(f.label, room), Math.max(a, GUTTER) + 6, y + 11.5); }
+  }
+}
+function drawCommands(l) {
+  const items = l.tracks[0]?.items ?? [];
+  g.font = font(11); g.fillStyle = C.soft;
+  items.forEach((i, k) => {
+    const room = (k + 1 < items.length ? x(D.t[items[k + 1]]) : width) - x(D.t[i]) - 14;
+    if (room > 24) g.fillText(clip(`${subject(i)} ${D.d[i]}`.trim(), room), x(D.t[i]) + 7, l.y + 17);
+  });
+}
+// a node that is cut off still runs, so this covers its state only while it is up
+function drawCuts(l) {
+  const up = l.server ? (states[l.node] ?? []).filter(([, , s]) => s === 'up') : [[0, END]], y = l.y + (l.server ? 20 : 6);
+  g.font = font(10);
+  for (const cut of cuts.filter(cut => cut.machine === l.node)) for (const [a, b] of up) {
+    const p = Math.max(x(Math.max(a, cut.from)), GUTTER), q = Math.min(x(Math.min(b, cut.to)), width);
+    if (q <= p) continue;
+    g.fillStyle = '#f6d5d0'; g.fillRect(p, y, Math.max(1, q - p - 1), 13);
+    if (q - p > 34) { g.fillStyle = '#7c241d'; g.fillText(clip('cut off from ' + cut.others.join(', '), q - p - 12), p + 8, y + 10); }
   }
 }
 function nextInRow(f) {
@@ -458,7 +492,7 @@ function drawBroken() {
   const px = x(D.t[broken]);
   g.strokeStyle = C.red; g.lineWidth = 1.5; g.beginPath(); g.moveTo(px, 4); g.lineTo(px, height); g.stroke(); g.lineWidth = 1;
   g.font = font(11, 600);
-  const s = D.d[broken].split(' broken')[0].split(':')[0], w = g.measureText(s).width;
+  const s = kind(broken) === 'untrue' ? 'untrue' : D.d[broken].split(' broken')[0].split(':')[0], w = g.measureText(s).width;
   const at = px + w + 12 > width ? px - w - 8 : px + 6;
   g.fillStyle = '#fcfcfb'; g.fillRect(at - 3, 5, w + 6, 17);
   g.fillStyle = C.red; g.fillText(s, at, 17);
@@ -594,9 +628,10 @@ function remember() {
   if (sel >= 0) parts.push('at=' + sel);
   if ($('q').value.trim()) parts.push('q=' + encodeURIComponent($('q').value.trim()));
   clearTimeout(remember.timer);
-  remember.timer = setTimeout(() => history.replaceState(null, '', '#' + parts.join('&')), 120);
+  remember.timer = setTimeout(() => $('timeline').hidden || history.replaceState(null, '', '#' + parts.join('&')), 120);
 }
 function recall() {
+  if ($('timeline').hidden) return;
   const f = new URLSearchParams(location.hash.slice(1));
   if (f.has('layers')) { shown.clear(); f.get('layers').split(',').forEach(l => shown.add(l)); toggles(); list(); }
   if (f.has('q')) { $('q').value = f.get('q'); search(f.get('q'), false); }
@@ -604,6 +639,12 @@ function recall() {
   if (f.has('at')) select(Math.min(+f.get('at'), N - 1));
   if (f.has('step')) { const s = +f.get('step'); select(Math.min(lower(N, j => D.s[j] >= s), N - 1)); }
   if (f.has('broken') || !location.hash.slice(1)) showFailure();
+  // the start of the nodes can take most of a short run
+  if (f.has('timeline') && sel < 0) {
+    const start = STORY.lines[0]?.us ?? 0, margin = (END - start) * .03;
+    move(start - margin, END + margin);
+    if (broken >= 0) select(broken);
+  }
   if (f.has('cause')) for (let k = +f.get('cause'); k > 0; k--) cause();
   if (f.has('t')) { const [a, b] = f.get('t').split(',').map(Number); move(a, b); }
   if (f.has('chain') && chain.length) frame(chain);
@@ -679,9 +720,9 @@ $('next').onclick = () => jump(hit + 1); $('prev').onclick = () => jump(hit - 1)
 $('in').onclick = () => zoom(.5, sel >= 0 ? D.t[sel] : undefined); $('out').onclick = () => zoom(2, sel >= 0 ? D.t[sel] : undefined);
 $('fit').onclick = () => move(0, END);
 $('layers').onclick = e => { const b = e.target.closest('button'); if (b) toggle(b.dataset.layer); };
-$('verdict').onclick = showFailure;
+$('verdict').onclick = () => $('timeline').hidden || showFailure();
 document.addEventListener('keydown', e => {
-  if (e.target.tagName === 'INPUT' || e.metaKey || e.ctrlKey || e.altKey) return;
+  if ($('timeline').hidden || e.target.tagName === 'INPUT' || e.metaKey || e.ctrlKey || e.altKey) return;
   const w = to - from, go = d => { const r = lower(rows.length, j => rows[j] >= (sel < 0 ? 0 : sel)) + (sel < 0 ? 0 : d); if (rows[r] !== undefined) select(rows[r]); };
   const keys = {
     '/': () => { $('q').focus(); $('q').select(); }, n: () => jump(hit + 1), N: () => jump(hit - 1),
@@ -695,12 +736,12 @@ document.addEventListener('keydown', e => {
   if (act) { e.preventDefault(); act(); }
 });
 addEventListener('resize', resize);
-addEventListener('hashchange', () => { quiet = true; recall(); quiet = false; });
+addEventListener('hashchange', () => { quiet = true; resize(); recall(); quiet = false; });
 
 // ---- head -------------------------------------------------------------------------------------------------------
 const A = D.about;
 $('title').textContent = A.title;
-$('verdict').textContent = A.broken ? 'broken' : 'nothing was broken';
+$('verdict').textContent = A.broken ? 'failed' : 'nothing was broken';
 $('verdict').className = A.broken ? 'bad' : 'good';
 $('facts').innerHTML = `commit <code>${esc(A.commit)}</code> &nbsp; ${span(A.simulated)} simulated &nbsp; ${A.events.toLocaleString('en')} events, ${N.toLocaleString('en')} shown${A.left_out ? ` (${A.left_out.toLocaleString('en')} of the beginning left out)` : ''} &nbsp; hash <code>${A.hash}</code>`;
 if (!A.hash) {
