@@ -88,7 +88,7 @@ impl Subscriber for EventLogger {
 struct Text {
     message: String,
     fields: String,
-    /// The value of the field that names a partition or its log.
+    /// The value of the field that names a partition, its log or a file of it.
     partition: Option<String>,
 }
 
@@ -96,6 +96,12 @@ impl Visit for Text {
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
         if matches!(field.name(), "partition" | "log") {
             self.partition = Some(format!("{value:?}"));
+        }
+
+        if field.name() == "path"
+            && let Some((folder, _)) = format!("{value:?}").split_once('/')
+        {
+            self.partition.get_or_insert(folder.to_owned());
         }
 
         // writing to a string cannot fail

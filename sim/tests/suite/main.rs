@@ -26,6 +26,7 @@ mod serve;
 mod serve_rules;
 mod shrink;
 #[cfg(feature = "streams")]
+mod story;
 mod streams;
 mod support;
 mod telemetry;

@@ -163,7 +163,7 @@ fn the_command_filters_and_rejects_invalid_options() {
 #[test]
 fn steps_from_the_terminal_go_in_both_directions() {
     let mut child = Command::new(env!("CARGO_BIN_EXE_sim"))
-        .args(["replay", "--seed", "3", "--step"])
+        .args(["replay", "--seed", "3", "--step", "--events"])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()

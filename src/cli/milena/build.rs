@@ -1,18 +1,16 @@
 //! Sets `MILENA_LONG_VERSION` to the version and the commit, for `milena --version`. No crate
-//! depends on this one, so a new commit rebuilds nothing else. It also lists the definitions of
-//! stored records, for Kafka's tools that print them.
+//! depends on this one, so a new commit rebuilds nothing else.
 
 #![allow(clippy::disallowed_macros, reason = "cargo reads what a script prints")]
 #![allow(clippy::disallowed_methods, reason = "a script reads the source tree")]
 
 use std::path::Path;
 use std::process::Command;
-use std::{env, fs, io};
 
 /// The root of the workspace. Cargo runs this script in the directory of the crate.
 const ROOT: &str = "../../..";
 
-fn main() -> io::Result<()> {
+fn main() {
     println!("cargo::rerun-if-changed=build.rs");
 
     let mut version = env!("CARGO_PKG_VERSION").to_owned();
@@ -21,37 +19,6 @@ fn main() -> io::Result<()> {
         watch_head();
     }
     println!("cargo::rustc-env=MILENA_LONG_VERSION={version}");
-
-    let out = env::var_os("OUT_DIR").expect("cargo sets it");
-    fs::write(Path::new(&out).join("definitions.rs"), definitions()?)
-}
-
-/// A slice in Rust, with the folder and the text of each definition that is not of an API.
-fn definitions() -> io::Result<String> {
-    let schema = Path::new(ROOT).join("src/protocol/wire/schema");
-    println!("cargo::rerun-if-changed={}", schema.display());
-
-    let mut entries = Vec::new();
-    for folder in fs::read_dir(schema)? {
-        let folder = folder?;
-        if !folder.path().is_dir() {
-            continue;
-        }
-
-        for file in fs::read_dir(folder.path())? {
-            let path = file?.path();
-            if let Some(name) = path.to_string_lossy().strip_suffix(".json")
-                && !name.ends_with("Request")
-                && !name.ends_with("Response")
-            {
-                let text = fs::read_to_string(&path)?;
-                entries.push(format!("({:?}, {text:?})", folder.file_name()));
-            }
-        }
-    }
-
-    entries.sort();
-    Ok(format!("&[{}]", entries.join(",\n")))
 }
 
 fn commit() -> Option<String> {

@@ -9,7 +9,7 @@ use super::text::{LINE_HEADER, short_line};
 use crate::catalog;
 
 /// The most characters of a failure's message.
-pub const MESSAGE_CHARS_MAX: usize = 320;
+pub const MESSAGE_CHARS_MAX: usize = 480;
 
 /// What a failure means, and its events.
 #[derive(Clone, Debug)]

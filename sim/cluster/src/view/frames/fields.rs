@@ -1,13 +1,13 @@
-//! Describes a request or reply of any API by its errors and fields. It reads them from the
-//! message's pretty `Debug` text, which has one value on each line, and so needs no code for each
-//! of the APIs.
+//! Describes a request or reply of any API by its errors and fields. It decodes them by the message's
+//! definition, and so needs no code for each of the APIs.
 
 use std::collections::BTreeMap;
-use std::fmt::Debug;
+use std::sync::LazyLock;
 
 use bytes::Bytes;
+use milena_fields::Message;
+use milena_text::json::Json;
 use milena_types::{ErrorCode, Uuid};
-use milena_wire::{Message, MessageVisitor, decode_prefix, every_message};
 
 /// The fields of a message are cut off after about this many characters. Its errors never are.
 const FIELDS_CHARS_MAX: usize = 240;
@@ -15,27 +15,13 @@ const FIELDS_CHARS_MAX: usize = 240;
 const TOPIC_FIELDS: [&str; 3] = ["name", "topic", "topic_name"];
 const PARTITION_FIELDS: [&str; 4] = ["index", "partition", "partition_index", "partitions"];
 
-type Decode = fn(&mut Bytes, i16) -> Option<Box<dyn Debug>>;
-
-/// The decoders of all messages, by Kafka's names.
-pub(super) struct Decoders(BTreeMap<&'static str, Decode>);
-
-impl Default for Decoders {
-    fn default() -> Decoders {
-        let mut decoders = Decoders(BTreeMap::new());
-        every_message(&mut decoders);
-        decoders
-    }
-}
-
-impl MessageVisitor for Decoders {
-    fn visit<M: Message>(&mut self) {
-        self.0.insert(M::NAME, |body, version| {
-            let message: M = decode_prefix(body, version).ok()?;
-            Some(Box::new(message))
-        });
-    }
-}
+/// The definitions of all requests and responses, by Kafka's names.
+static DEFINITIONS: LazyLock<BTreeMap<String, Message>> = LazyLock::new(|| {
+    let messages = milena_fields::of_apis().into_iter();
+    messages
+        .map(|message| (message.name.clone(), message))
+        .collect()
+});
 
 /// What a message says.
 #[derive(Default, Debug)]
@@ -46,55 +32,48 @@ pub(super) struct Fields {
     pub partition: String,
 }
 
-impl Decoders {
-    /// Describes the message called `name`; `None` if `body` is not one. `topics` has the names of
-    /// topics by id.
-    pub(super) fn describe(
-        &self,
-        name: &str,
-        version: i16,
-        mut body: Bytes,
-        topics: &BTreeMap<Uuid, String>,
-    ) -> Option<Fields> {
-        let message = self.0.get(name)?(&mut body, version)?;
-        let pretty = format!("{message:#?}");
-        let values = values(&pretty);
+/// Describes the message called `name`; `None` if `body` is not one. `topics` has the names of topics
+/// by id.
+pub(super) fn describe(
+    name: &str,
+    version: i16,
+    body: &Bytes,
+    topics: &BTreeMap<Uuid, String>,
+) -> Option<Fields> {
+    let message =
+        milena_fields::to_json_without_bytes(DEFINITIONS.get(name)?, version, body).ok()?;
+    let mut values = Vec::new();
+    collect_values("", &message, 0, &mut values);
 
-        let mut errors: Vec<String> = Vec::new();
-        let mut shown: Vec<(&str, String)> = Vec::new();
-        for Value { field, text, depth } in values {
-            if field.ends_with("error_code") {
-                let Some(error) = text.parse().ok().and_then(error_name) else {
-                    continue;
-                };
+    let mut errors: Vec<String> = Vec::new();
+    let mut shown: Vec<(String, String)> = Vec::new();
+    for Value { field, text, depth } in values {
+        if field.ends_with("error_code") {
+            let Some(error) = text.parse().ok().and_then(error_name) else {
+                continue;
+            };
 
-                // The error of one item is also shown in its place, among those of the others.
-                if depth > 1 {
-                    shown.push(("error", error.clone()));
-                }
-                if !errors.contains(&error) {
-                    errors.push(error);
-                }
-            } else if field == "topic_id" {
-                let name = text.parse().ok().and_then(|id: Uuid| topics.get(&id));
-                let before = shown.last().map(|(_, value)| value);
-                match name {
-                    Some(_) if name == before => {}
-                    Some(name) => shown.push(("topic", name.clone())),
-                    None if !says_nothing(field, text) => shown.push((field, text.to_owned())),
-                    None => {}
-                }
-            } else if !says_nothing(field, text) {
-                shown.push((field, unquoted(text).to_owned()));
+            // The error of one item is also shown in its place, among those of the others.
+            if depth > 1 {
+                shown.push(("error".to_owned(), error.clone()));
             }
+            if !errors.contains(&error) {
+                errors.push(error);
+            }
+        } else if let Some(name) = text.parse().ok().and_then(|id: Uuid| topics.get(&id)) {
+            if shown.last().is_none_or(|(_, before)| before != name) {
+                shown.push(("topic".to_owned(), name.clone()));
+            }
+        } else if !says_nothing(&field, &text) {
+            shown.push((field, text));
         }
-
-        errors.push(joined(&shown));
-        Some(Fields {
-            text: errors.join(" ").trim().to_owned(),
-            partition: first_partition(&shown).unwrap_or_default(),
-        })
     }
+
+    errors.push(joined(&shown));
+    Some(Fields {
+        text: errors.join(" ").trim().to_owned(),
+        partition: first_partition(&shown).unwrap_or_default(),
+    })
 }
 
 /// The name of the error `code`; `None` if it is no error.
@@ -107,62 +86,59 @@ pub(super) fn error_name(code: i16) -> Option<String> {
 }
 
 /// A number or string in a message.
-struct Value<'t> {
+struct Value {
     /// The field that has it, alone or in a list.
-    field: &'t str,
-    text: &'t str,
-    /// The number of structs, lists and options around it.
+    field: String,
+    text: String,
+    /// The number of structs around it.
     depth: usize,
 }
 
-fn values(pretty: &str) -> Vec<Value<'_>> {
-    let mut values = Vec::new();
-    // The field of each struct, list and option that is open.
-    let mut open: Vec<&str> = Vec::new();
-
-    for line in pretty.lines().map(str::trim) {
-        let (field, text) = match line.split_once(": ") {
-            Some((field, text)) if !field.contains('"') => (field, text),
-            _ => (open.last().copied().unwrap_or_default(), line),
-        };
-
-        if text.ends_with(['{', '[', '(']) {
-            open.push(field);
-        } else if text.starts_with(['}', ']', ')']) {
-            open.pop();
-        } else {
-            values.push(Value {
-                field,
-                text: text.trim_end_matches(','),
-                depth: open.len(),
-            });
+fn collect_values(field: &str, json: &Json, depth: usize, values: &mut Vec<Value>) {
+    let text = match json {
+        Json::Null => return,
+        Json::Array(items) => {
+            return items
+                .iter()
+                .for_each(|item| collect_values(field, item, depth, values));
         }
+        Json::Object(members) => {
+            return members
+                .iter()
+                .for_each(|(name, value)| collect_values(name, value, depth + 1, values));
+        }
+        Json::Boolean(value) => value.to_string(),
+        Json::String(text) if text.contains(char::is_whitespace) => format!("{text:?}"),
+        Json::Number(text) | Json::String(text) => text.to_string(),
+    };
+
+    let mut name = String::new();
+    for letter in field.chars() {
+        if letter.is_ascii_uppercase() {
+            name.push('_');
+        }
+        name.push(letter.to_ascii_lowercase());
     }
-    values
+    values.push(Value {
+        field: name,
+        text,
+        depth,
+    });
 }
 
-/// Whether a value stands for "none", or is bytes that no reader could read.
+/// Whether a value stands for "none".
 fn says_nothing(field: &str, text: &str) -> bool {
     match text {
-        "None" | "[]" | "\"\"" | "-2147483648" => true,
+        "" | "-2147483648" => true,
         // With this epoch a member leaves its group.
         "-1" => field != "member_epoch",
         "0" => field == "throttle_time_ms",
-        _ => text.starts_with("b\"") || text.parse().is_ok_and(|id: Uuid| id == Uuid::ZERO),
-    }
-}
-
-/// A string without its quotes, unless it has spaces.
-fn unquoted(text: &str) -> &str {
-    if text.contains(' ') {
-        text
-    } else {
-        text.trim_matches('"')
+        _ => text.parse().is_ok_and(|id: Uuid| id == Uuid::ZERO),
     }
 }
 
 /// `field=value` for each field, with commas between the values of a list.
-fn joined(shown: &[(&str, String)]) -> String {
+fn joined(shown: &[(String, String)]) -> String {
     let mut text = String::new();
     let mut before = "";
     for (field, value) in shown {
@@ -171,7 +147,7 @@ fn joined(shown: &[(&str, String)]) -> String {
             break;
         }
 
-        if *field == before {
+        if field == before {
             text.push_str(&format!(",{value}"));
         } else {
             text.push_str(&format!(" {field}={value}"));
@@ -181,13 +157,13 @@ fn joined(shown: &[(&str, String)]) -> String {
     text.trim_start().to_owned()
 }
 
-fn first_partition(shown: &[(&str, String)]) -> Option<String> {
+fn first_partition(shown: &[(String, String)]) -> Option<String> {
     let position = shown
         .iter()
-        .position(|(field, _)| PARTITION_FIELDS.contains(field))?;
+        .position(|(field, _)| PARTITION_FIELDS.contains(&field.as_str()))?;
     let (_, topic) = shown[..position]
         .iter()
-        .rfind(|(field, _)| TOPIC_FIELDS.contains(field))?;
+        .rfind(|(field, _)| TOPIC_FIELDS.contains(&field.as_str()))?;
     Some(format!("{topic}-{}", shown[position].1))
 }
 
@@ -201,22 +177,19 @@ mod tests {
 
     use super::*;
 
-    fn described<M: Message>(message: &M, version: i16) -> Fields {
+    fn described<M: milena_wire::Message>(message: &M, version: i16) -> Fields {
         let body = encode(message, version).unwrap();
-        Decoders::default()
-            .describe(M::NAME, version, body, &BTreeMap::new())
-            .unwrap()
+        describe(M::NAME, version, &body, &BTreeMap::new()).unwrap()
     }
 
     #[test]
-    fn every_api_has_decoders() {
-        let decoders = Decoders::default();
+    fn every_api_has_definitions() {
         for key in ApiKey::ALL {
             if key.versions_known().is_empty() {
                 continue;
             }
             for name in [format!("{key}Request"), format!("{key}Response")] {
-                assert!(decoders.0.contains_key(name.as_str()), "{name}");
+                assert!(DEFINITIONS.contains_key(name.as_str()), "{name}");
             }
         }
     }

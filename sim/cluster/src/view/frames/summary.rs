@@ -20,7 +20,7 @@ use milena_wire::messages::share_fetch_request::ShareFetchRequest;
 use milena_wire::messages::share_fetch_response::ShareFetchResponse;
 use milena_wire::{ApiKey, Records, decode_prefix, frame};
 
-use super::fields::{Decoders, error_name};
+use super::fields::{self, error_name};
 use crate::view::connections::correlation;
 
 /// What is needed to describe frames.
@@ -28,7 +28,6 @@ use crate::view::connections::correlation;
 pub struct Names {
     /// Topic names by id, as replies report them.
     topics: BTreeMap<Uuid, String>,
-    decoders: Decoders,
 }
 
 /// A short text, and the partition that it is about.
@@ -295,7 +294,7 @@ impl Names {
         body: Bytes,
         words: &mut Words,
     ) -> Option<()> {
-        let fields = self.decoders.describe(name, version, body, &self.topics)?;
+        let fields = fields::describe(name, version, &body, &self.topics)?;
         if !fields.text.is_empty() {
             words.add(fields.text);
         }

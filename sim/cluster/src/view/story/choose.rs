@@ -57,7 +57,10 @@ pub(super) fn choose(drafts: &[Draft], focus: &Focus, scope: &Scope) -> Vec<Draf
 type Likeness<'d> = (&'static str, &'d str, bool);
 
 fn likeness(draft: &Draft) -> Likeness<'_> {
-    (draft.kind, &draft.machine, draft.is_surprise)
+    // All nodes complain alike of one cause.
+    let is_complaint = matches!(draft.kind, "refusal" | "warning");
+    let machine = if is_complaint { "" } else { &draft.machine };
+    (draft.kind, machine, draft.is_surprise)
 }
 
 /// The index of each draft with its weight for this focus. Of two equal ones, the later is chosen.
@@ -70,8 +73,10 @@ fn weigh(drafts: &[Draft], focus: &Focus) -> Vec<(usize, f64)> {
         let mut weight = draft.weight;
 
         // What nodes do among themselves matters only if something has failed.
-        let is_backstage = matches!(draft.kind, "warning" | "state" | "role")
-            || draft.subjects.contains(&Subject::Quorum);
+        let is_backstage = matches!(
+            draft.kind,
+            "warning" | "state" | "role" | "unsynced files" | "rename"
+        ) || draft.subjects.contains(&Subject::Quorum);
         if !focus.concerns(draft) || (is_backstage && focus.failure.is_none() && !draft.is_surprise)
         {
             weight *= ELSEWHERE;

@@ -99,11 +99,12 @@ impl Narrator<'_> {
         drop(namesakes);
 
         let sentence = format!(
-            "The cleaner of {} that began on the deleted {name} still runs, and changes {path} in the folder of the new {name}.",
+            "The cleaner of {} that began on the deleted {name} still runs, and changes files in the folder of the new {name}.",
             event.node,
             name = new.name
         );
         if let Some(draft) = self.draft_once("late cleaner", SURPRISE, sentence) {
+            draft.add(&format!("The first is {path}."));
             draft
                 .of_log(&new)
                 .step("the old cleaning changes a file of the new topic")

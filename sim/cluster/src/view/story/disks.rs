@@ -1,11 +1,16 @@
 //! Sentences about disks and files.
 
+use std::collections::BTreeMap;
+
 use milena_world::{Data, DiskAction, DiskChange, DiskEffect, DiskError, DiskOp, WorldFact};
 
-use super::draft::{FAULT, SURPRISE};
+use super::draft::{ASIDE, FAULT, TURN};
 use super::narrator::Narrator;
 use super::words::list;
 use crate::view::recording::Known;
+
+/// The most files that a sentence names.
+const FILES_MAX: usize = 2;
 
 impl Narrator<'_> {
     pub(super) fn tell_disk_change(&mut self, change: &DiskChange) {
@@ -90,7 +95,7 @@ impl Narrator<'_> {
         };
 
         let files = match &self.recording.events[begin].data {
-            Data::Files(files) if !files.is_empty() => list(files.iter().take(2)),
+            Data::Files(files) if !files.is_empty() => list(files.iter().take(FILES_MAX)),
             _ if path.is_empty() => "its log directory".to_owned(),
             _ => path.clone(),
         };
@@ -101,22 +106,48 @@ impl Narrator<'_> {
         }
     }
 
-    /// A power loss can leave such a file empty under its new name, and the old content is gone.
-    pub(super) fn tell_unsynced_renames(&mut self, machine: &str) {
-        let power_loss = self.now;
-        let of_machine = self
-            .memory
-            .unsynced_files
-            .extract_if(.., |(node, ..), _| node == machine);
+    /// The files that a power loss of `machine` may have torn or emptied.
+    pub(super) fn tell_unsynced_files(&mut self, machine: &str) {
+        let unsynced = &mut self.memory.unsynced_files;
+        let of_machine = Vec::from_iter(unsynced.extract_if(.., |(node, ..), _| node == machine));
 
-        for ((_, _, path), rename) in Vec::from_iter(of_machine) {
-            let Some(rename) = rename else { continue };
-            self.now = rename;
-            let sentence =
-                format!("{machine} renames a new file to {path}, and has not synced its content.");
-            self.draft("rename", SURPRISE, sentence)
-                .step("renames a file that is not synced")
-                .is_surprise = true;
+        let mut by_log: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for ((_, _, path), rename) in &of_machine {
+            if let Some(rename) = rename {
+                self.tell_unsynced_rename(*rename, path);
+            }
+            // The sentence about the power loss has the records, and every start rebuilds an index.
+            if let Some((log, file)) = path.split_once('/')
+                && !file.ends_with(".log")
+                && !file.ends_with("index")
+            {
+                by_log.entry(log).or_default().push(file);
+            }
+        }
+
+        for (log, files) in by_log {
+            let files = list(files.iter().rev().take(FILES_MAX));
+            let sentence = format!(
+                "{machine} had not synced {files} of {log}, so the power loss may have torn them."
+            );
+            self.draft("unsynced files", ASIDE, sentence)
+                .about_partition(log)
+                .step(format!("files of {log} are not synced"));
+        }
+    }
+
+    /// The old content is gone with the `rename`, and the new one may be lost.
+    fn tell_unsynced_rename(&mut self, rename: usize, path: &str) {
+        let power_loss = std::mem::replace(&mut self.now, rename);
+        let sentence = format!(
+            "{} renames a new file to {path}, and has not synced its content.",
+            self.event().node
+        );
+        let draft = self
+            .draft("rename", TURN, sentence)
+            .step("renames a file that is not synced");
+        if let Some((log, _)) = path.split_once('/') {
+            draft.about_partition(log);
         }
         self.now = power_loss;
     }

@@ -50,8 +50,9 @@ impl Narrator<'_> {
                 "refusal" | "warning" | "error" | "asks for isr" | "held back"
             );
             let is_lasting = is_complaint && draft.times >= OFTEN && span_ns > LONG_WAIT_NS;
+            let is_after_repair = repair.is_none_or(|repair| draft.event > repair);
             let outlasts_faults =
-                repair.is_none_or(|repair| draft.event > repair) && end_ns - last_ns < STUCK_NS;
+                is_after_repair && span_ns > STUCK_NS && end_ns - last_ns < STUCK_NS;
 
             if is_lasting && outlasts_faults {
                 draft.weight = SURPRISE;

@@ -245,19 +245,20 @@ impl Narrator<'_> {
                 .memory
                 .diverged
                 .contains(&(log.id.clone(), node.to_owned()));
-            let why = if is_told {
-                ", where it diverges from the leader's log"
+            let mut sentence = format!("{node} truncates {title} at offset {end}");
+            if is_told {
+                sentence += ", where it diverges from the leader's log.";
             } else {
-                ""
-            };
-            let task = self.recording.task_of(self.event()).filter(|_| !is_told);
-            let task = task
-                .map(|task| format!(", in its task `{task}`"))
-                .unwrap_or_default();
-            (
-                format!("{node} truncates {title} at offset {end}{why}{task}."),
-                format!("truncates at offset {end}"),
-            )
+                let task = self.recording.task_of(self.event()).unwrap_or_default();
+                let place = if end == replica.high_watermark {
+                    ", which is its high watermark"
+                } else {
+                    ""
+                };
+                sentence +=
+                    &format!("{place}. No leader has told it to; its task `{task}` does it.");
+            }
+            (sentence, format!("truncates at offset {end}"))
         } else {
             return;
         };

@@ -13,7 +13,7 @@ use crate::fault::FAMILIES;
 use crate::view::brief::brief;
 
 /// The most characters of a message that is quoted.
-const QUOTE_CHARS_MAX: usize = 220;
+const QUOTE_CHARS_MAX: usize = 330;
 
 impl Narrator<'_> {
     pub(super) fn tell_of_world(&mut self, fact: &WorldFact) {
@@ -185,6 +185,7 @@ impl Narrator<'_> {
 
     fn tell_start(&mut self, machine: &str) {
         if !self.memory.booted.insert(machine.to_owned()) {
+            self.memory.restarts += 1;
             let sentence = format!("{machine} starts again.");
             self.draft("start", TURN, sentence).step("starts again");
         }
@@ -207,7 +208,6 @@ impl Narrator<'_> {
 
     fn tell_power_loss(&mut self, machine: &str) {
         self.memory.away.insert(machine.to_owned());
-        self.tell_unsynced_renames(machine);
 
         let mut unsynced = Vec::new();
         for (id, replica) in self.partitions.on(machine) {
@@ -225,6 +225,7 @@ impl Narrator<'_> {
         if !unsynced.is_empty() {
             draft.add(&format!("It has not synced {}.", unsynced.join(", nor ")));
         }
+        self.tell_unsynced_files(machine);
     }
 
     /// All links that change alike at one moment share a sentence.
@@ -288,7 +289,7 @@ impl Narrator<'_> {
             "{machine} {verb}: “{}”.",
             brief(&event.detail, QUOTE_CHARS_MAX)
         );
-        draft.step(format!("“{}”", brief(message, QUOTE_CHARS_MAX / 3)));
+        draft.step(format!("“{}”", brief(message, QUOTE_CHARS_MAX / 4)));
         if let Some(name) = partition {
             draft.about_partition(name);
         }

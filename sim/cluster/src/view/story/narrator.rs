@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use milena_world::{Event, FACT, Failure, LinkState, WorldFact};
 
-use super::draft::Draft;
+use super::draft::{Draft, HINT};
 use super::partitions::Partitions;
 use super::words;
 use crate::cluster::client_traffic::{ErrorReader, error_readers};
@@ -40,6 +40,8 @@ pub(super) struct Memory {
     /// The machines that have started, and those that have served.
     pub booted: BTreeSet<String>,
     pub served: BTreeSet<String>,
+    /// How often any machine has started again.
+    pub restarts: u32,
     /// The nodes that do not serve now.
     pub away: BTreeSet<String>,
     /// What nodes warn of at their first start, which is about their settings.
@@ -203,7 +205,13 @@ impl<'r> Narrator<'r> {
         weight: f64,
         sentence: String,
     ) -> Option<&mut Draft> {
-        let key = format!("{} {sentence}", self.memory.repair.is_some());
+        // A hint belongs to the life of the process in which it is given.
+        let life = if weight == HINT {
+            self.memory.restarts
+        } else {
+            0
+        };
+        let key = format!("{} {life} {sentence}", self.memory.repair.is_some());
         if let Some(index) = self.folded.get(&key) {
             let first = &mut self.drafts[*index];
             first.times += 1;

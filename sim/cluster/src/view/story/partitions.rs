@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use milena_log::journal::JOURNAL;
+use milena_types::Uuid;
+use milena_types::internal_topics::CLUSTER_METADATA;
 use milena_world::{Data, DiskAction, DiskChange, DiskOp, Event, WorldFact};
 
 use super::line::ReplicaState;
@@ -126,9 +128,20 @@ impl Partitions {
         })
     }
 
+    /// The partition of the controllers, which no record of a topic announces.
+    pub fn metadata_log(&self) -> LogId {
+        LogId {
+            name: format!("{CLUSTER_METADATA}-0"),
+            topic_id: Uuid::ONE.to_string(),
+        }
+    }
+
     /// The name of a partition in a sentence, which tells it from its namesakes in other topics.
     pub fn title(&self, id: &LogId) -> String {
         let name = &id.name;
+        if *name == self.metadata_log().name {
+            return "the metadata log".to_owned();
+        }
         let Some(own) = self
             .topics
             .iter()

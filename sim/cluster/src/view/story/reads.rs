@@ -1,6 +1,7 @@
 //! Sentences about what consumers get, and about the replies that turn followers back.
 
-use milena_types::ErrorCode;
+use milena_types::internal_topics::CLUSTER_METADATA;
+use milena_types::{ErrorCode, Uuid};
 use milena_wire::Records;
 use milena_wire::messages::delete_records_request::DeleteRecordsRequest;
 use milena_wire::messages::fetch_request::FetchRequest;
@@ -43,7 +44,11 @@ impl Narrator<'_> {
 
             for data in topic.partitions {
                 let index = data.partition_index;
-                let Some(id) = self.partitions.find(&topic.topic, topic.topic_id, index) else {
+                let is_of_quorum = topic.topic == CLUSTER_METADATA || topic.topic_id == Uuid::ONE;
+                let of_quorum = is_of_quorum.then(|| self.partitions.metadata_log());
+                let Some(id) =
+                    of_quorum.or_else(|| self.partitions.find(&topic.topic, topic.topic_id, index))
+                else {
                     continue;
                 };
                 let read = Read {
@@ -58,7 +63,9 @@ impl Narrator<'_> {
 
                 is_told = Some(());
                 match ErrorCode::from_wire(data.error_code)? {
-                    ErrorCode::None if is_follower => self.tell_divergence(&read, &data),
+                    ErrorCode::None if is_follower || is_of_quorum => {
+                        self.tell_divergence(&read, &data)
+                    }
                     ErrorCode::None => self.tell_read(&read, data),
                     error => self.tell_failed_read(&read, error),
                 }

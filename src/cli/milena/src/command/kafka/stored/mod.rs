@@ -1,10 +1,8 @@
 //! The records that brokers and controllers store, as Kafka's tools show them. Pure.
 
-mod message;
-
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
-use milena_definitions::Message;
+use milena_fields::{Message, to_json};
 use milena_text::json::Json;
 use milena_wire::Decoder;
 
@@ -19,9 +17,6 @@ pub const METADATA: &str = "metadata";
 pub const REMOTE_LOGS: &str = "storage";
 /// Control records, and what consumers tell each other in a classic group.
 pub const COMMON: &str = "clients";
-
-/// The folder and the text of each definition.
-const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/definitions.rs"));
 
 /// By their numbers in the transaction log.
 const TRANSACTION_STATES: [&str; 8] = [
@@ -40,10 +35,7 @@ pub struct Definitions(Vec<Message>);
 
 impl Definitions {
     pub fn of(folder: &str) -> Definitions {
-        let files = FILES.iter().filter(|(known, _)| *known == folder);
-        let parsed =
-            files.filter_map(|(_, text)| Message::parse(text).expect("the generator has read it"));
-        Definitions(parsed.collect())
+        Definitions(milena_fields::stored(folder))
     }
 
     /// The fields of a coordinator's key. `None` if its type is unknown.
@@ -51,14 +43,14 @@ impl Definitions {
         let Some(definition) = self.of_type("coordinator-key", prefix(key)?.into()) else {
             return Ok(None);
         };
-        Ok(Some(message::to_json(definition, 0, &key.slice(2..))?))
+        Ok(Some(to_json(definition, 0, &key.slice(2..))?))
     }
 
     /// The fields of the value that belongs to a known `key`.
     pub fn value(&self, key: &Bytes, value: &Bytes) -> Outcome<Json<'static>> {
         let definition = self.of_type("coordinator-value", prefix(key)?.into());
         let definition = definition.expect("each key has a value");
-        let mut fields = message::to_json(definition, prefix(value)?, &value.slice(2..))?;
+        let mut fields = to_json(definition, prefix(value)?, &value.slice(2..))?;
 
         if let Some(state) = fields.int("transactionStatus")
             && let Some(name) = TRANSACTION_STATES.get(state as usize)
@@ -84,16 +76,13 @@ impl Definitions {
         Ok(object([
             ("type", constant(&definition.name).as_str().into()),
             ("version", number(version)),
-            (
-                "data",
-                message::to_json(definition, version, &decoder.rest())?,
-            ),
+            ("data", to_json(definition, version, &decoder.rest())?),
         ]))
     }
 
     /// The value of a control record, whose first field is its version.
     pub fn control(&self, name: &str, value: &Bytes) -> Outcome<Json<'static>> {
-        Ok(message::to_json(self.named(name), prefix(value)?, value)?)
+        Ok(to_json(self.named(name), prefix(value)?, value)?)
     }
 
     /// Decodes the subscriptions and assignments in `fields`, if they describe a classic group of
@@ -122,7 +111,7 @@ impl Definitions {
     fn embedded(&self, name: &str, base64: &str) -> Option<Json<'static>> {
         let bytes = Bytes::from(BASE64_STANDARD.decode(base64).ok()?);
         let version = prefix(&bytes).ok()?;
-        message::to_json(self.named(name), version, &bytes.slice(2..)).ok()
+        to_json(self.named(name), version, &bytes.slice(2..)).ok()
     }
 
     fn named(&self, name: &str) -> &Message {

@@ -2,6 +2,7 @@
 //! cannot give that JSON: it has only the fields that the stored version and its tags contain.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
@@ -10,14 +11,52 @@ use milena_text::float::Float;
 use milena_text::json::Json;
 use milena_wire::{DecodeError, Decoder};
 
-use crate::command::kafka::java::number;
-
 /// The decoder's errors take only names that are compiled in.
 const FIELD: &str = "a field";
 
 type Decoded = Result<Json<'static>, DecodeError>;
 
-pub fn to_json(message: &Message, version: i16, bytes: &Bytes) -> Decoded {
+/// The fields of the `message` in `bytes`. A field of bytes is a text in Base64.
+pub fn to_json(
+    message: &Message,
+    version: i16,
+    bytes: &Bytes,
+) -> Result<Json<'static>, DecodeError> {
+    decode(
+        &Layout {
+            message,
+            version,
+            shows_bytes: true,
+        },
+        bytes,
+    )
+}
+
+/// As [`to_json`], but a field of bytes is null.
+pub fn to_json_without_bytes(
+    message: &Message,
+    version: i16,
+    bytes: &Bytes,
+) -> Result<Json<'static>, DecodeError> {
+    decode(
+        &Layout {
+            message,
+            version,
+            shows_bytes: false,
+        },
+        bytes,
+    )
+}
+
+fn number(value: impl Display) -> Json<'static> {
+    Json::Number(value.to_string().into())
+}
+
+fn decode(layout: &Layout, bytes: &Bytes) -> Decoded {
+    let Layout {
+        message, version, ..
+    } = *layout;
+
     // Each element of an array takes at least one byte.
     let mut decoder = Decoder::with_budget(bytes, bytes.len() * size_of::<Json>());
     decoder.begin(
@@ -25,13 +64,14 @@ pub fn to_json(message: &Message, version: i16, bytes: &Bytes) -> Decoded {
         message.versions.low..=message.versions.high,
         version,
     )?;
-    Layout { message, version }.structure(&mut decoder, &message.name)
+    layout.structure(&mut decoder, &message.name)
 }
 
 /// A message at one of its versions.
 struct Layout<'m> {
     message: &'m Message,
     version: i16,
+    shows_bytes: bool,
 }
 
 impl Layout<'_> {
@@ -103,9 +143,11 @@ impl Layout<'_> {
             }
             Type::Bytes | Type::Records => {
                 let bytes = decoder.nullable_bytes(is_compact, FIELD)?;
-                bytes.map_or(Json::Null, |bytes| {
-                    Json::String(BASE64_STANDARD.encode(bytes).into())
-                })
+                bytes
+                    .filter(|_| self.shows_bytes)
+                    .map_or(Json::Null, |bytes| {
+                        Json::String(BASE64_STANDARD.encode(bytes).into())
+                    })
             }
             Type::Struct(name) => self.structure(decoder, name)?,
             Type::Array(element) => {
