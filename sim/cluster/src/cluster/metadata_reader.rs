@@ -65,6 +65,7 @@ impl MetadataReader {
         let mut led = None;
         runtime.spawn(Lane::Control, "watch", async move {
             while let Some(event) = subscription.next().await {
+                note_applied(&event, &metalog, &world);
                 metadata_reader.note_new(&event, &world);
                 for what in metadata_reader.take_in(&event) {
                     report(&Observation::Metadata {
@@ -219,6 +220,21 @@ impl MetadataReader {
             records: records.clone(),
             is_snapshot: true,
         })
+    }
+}
+
+/// Tells readers of the run how far a process applies the metadata.
+fn note_applied(event: &MetaEvent, metalog: &MetaLog, world: &World) {
+    if let MetaEvent::Committed { last_offset, .. } = event
+        && world.is_recorded()
+    {
+        let end = last_offset.next().get();
+        let high_watermark = metalog.high_watermark().map(|known| known.offset().get());
+        let fact = ClusterFact::Applies {
+            end,
+            high_watermark,
+        };
+        facts::annotate(world, "applies", format!("the metadata below {end}"), fact);
     }
 }
 

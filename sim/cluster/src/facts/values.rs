@@ -78,6 +78,11 @@ pub(crate) enum ClusterFact {
     Metadata(MetadataChange),
     /// The node becomes the active controller in this epoch.
     Controls(i32),
+    /// A node applies the metadata below `end`.
+    Applies {
+        end: i64,
+        high_watermark: Option<i64>,
+    },
     /// The coordinator of a partition has loaded its log up to `end`.
     CoordinatorLoaded { partition: String, end: i64 },
     /// Any other step that an oracle gets to see.

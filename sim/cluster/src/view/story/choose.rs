@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Scope;
-use super::draft::{DETAIL, Draft};
+use super::draft::{DETAIL, Draft, HINT, TURN};
 use super::focus::Focus;
 use crate::facts::Subject;
 
@@ -15,9 +15,11 @@ const ELSEWHERE: f64 = 0.25;
 /// detail into the story.
 const CLOSE: f64 = 2.2;
 /// How many drafts count as just before the failure.
-const LAST_MAX: usize = 5;
+const LAST_MAX: usize = 4;
 /// The most drafts that say much the same, in the story of a failure.
 const ALIKE_MAX: u32 = 5;
+/// The same for drafts that are neither turns of the run nor close to the failure.
+const ALIKE_ROUTINE_MAX: u32 = 2;
 
 /// The drafts of the story, in the order of the run.
 pub(super) fn choose(drafts: &[Draft], focus: &Focus, scope: &Scope) -> Vec<Draft> {
@@ -36,9 +38,15 @@ pub(super) fn choose(drafts: &[Draft], focus: &Focus, scope: &Scope) -> Vec<Draf
     let mut taken: BTreeMap<Likeness, u32> = BTreeMap::new();
     while chosen.len() < scope.lines_max {
         let times_taken = |index: usize| taken.get(&likeness(&drafts[index])).copied().unwrap_or(0);
-        candidates.retain(|(index, _)| {
-            !chosen.contains(index) && (focus.failure.is_none() || times_taken(*index) < ALIKE_MAX)
-        });
+        let has_room = |(index, weight): &(usize, f64)| {
+            let room = if *weight < TURN {
+                ALIKE_ROUTINE_MAX
+            } else {
+                ALIKE_MAX
+            };
+            focus.failure.is_none() || times_taken(*index) < room
+        };
+        candidates.retain(|candidate| !chosen.contains(&candidate.0) && has_room(candidate));
 
         let worth = |(index, weight): &(usize, f64)| weight / f64::from(1 + times_taken(*index));
         let Some(&(best, _)) = candidates
@@ -112,17 +120,19 @@ fn just_before_failure(drafts: &[Draft], focus: &Focus) -> BTreeSet<usize> {
         .retain(|index| focus.concerns(&drafts[*index]) && drafts[*index].kind != "failure");
     newest_first.sort_by_key(|index| std::cmp::Reverse(drafts[*index].last));
 
-    let on_machine = newest_first
-        .iter()
-        .filter(|index| drafts[**index].machine == focus.machine);
-    let on_subject = newest_first
-        .iter()
-        .filter(|index| !focus.subjects.is_empty() && !drafts[**index].subjects.is_empty());
-    on_machine
-        .take(LAST_MAX)
-        .chain(on_subject.take(LAST_MAX))
-        .copied()
-        .collect()
+    // Each kind of draft has its own room, or the most talkative one would take it all.
+    let (hints, others): (Vec<usize>, Vec<usize>) = newest_first
+        .into_iter()
+        .partition(|index| drafts[*index].weight == HINT);
+    let is_on_machine = |index: &&usize| drafts[**index].machine == focus.machine;
+    let is_on_subject =
+        |index: &&usize| !focus.subjects.is_empty() && !drafts[**index].subjects.is_empty();
+
+    let mut last = BTreeSet::new();
+    last.extend(hints.iter().filter(is_on_machine).take(LAST_MAX));
+    last.extend(others.iter().filter(is_on_machine).take(LAST_MAX));
+    last.extend(others.iter().filter(is_on_subject).take(LAST_MAX));
+    last
 }
 
 /// A reply is drawn with its request. That gets a line of its own if something comes between them.

@@ -270,7 +270,14 @@ impl Narrator<'_> {
         } else {
             return;
         };
-        self.decision("isr", weight, &label).of_log(id).add(in_sync);
+        let silence = left
+            .iter()
+            .find_map(|follower| self.silence(id, &self.node(*follower)));
+        let silence = silence.and_then(|sentence| surprise(sentence, "it has stopped fetching"));
+        self.decision("isr", weight, &label)
+            .of_log(id)
+            .add(in_sync)
+            .surprise(silence);
     }
 }
 

@@ -7,7 +7,7 @@ use super::draft::{ASIDE, HINT, SURPRISE, TURN};
 use super::line::Shape;
 use super::narrator::Narrator;
 use super::requests::{LONG_WAIT_NS, subject_of};
-use super::words::{list, seconds};
+use super::words::seconds;
 use crate::facts::{LogId, Subject};
 use crate::view::brief::brief;
 use crate::view::connections::Exchange;
@@ -112,73 +112,63 @@ impl Narrator<'_> {
 
     fn tell_stuck_partition(&mut self, id: &LogId) {
         let partition = &self.partitions.all[id];
-        let end_ns = self.event().at_ns;
-        let is_calm = self
-            .memory
-            .repair
-            .is_none_or(|repair| end_ns - self.time_at(repair) > STUCK_NS);
         let is_unused = Subject::stored_in(&id.name).is_some() && partition.written.is_empty();
         if partition.assigned.is_empty()
             || is_unused
-            || !is_calm
             || self.partitions.deleted.contains(&id.topic_id)
         {
             return;
         }
 
         let title = self.partitions.title(id);
-        let Some(leader) = partition.leader.map(|leader| self.node(leader)) else {
-            let sentence = format!("At the end, {title} still has no leader.");
-            self.draft("stuck", TURN, sentence)
-                .of_log(id)
-                .row(Shape::Decision, format!("{title} still has no leader"));
+        let is_calm = self.memory.away.is_empty()
+            && self.event().at_ns - self.memory.calm_since_ns > STUCK_NS;
+        let Some(leader) = partition.leader else {
+            if is_calm {
+                let label = format!("{title} still has no leader");
+                self.draft("stuck", TURN, format!("At the end, {label}."))
+                    .of_log(id)
+                    .row(Shape::Decision, label);
+            }
             return;
         };
-        let Some(own) = partition.replicas.get(&leader) else {
+        let Some(own) = partition.replicas.get(&self.node(leader)) else {
             return;
         };
 
         let mut problems = Vec::new();
-        for member in &partition.assigned {
+        for member in partition
+            .assigned
+            .iter()
+            .filter(|member| **member != leader)
+        {
             let follower = self.node(*member);
-            if follower == leader || self.memory.away.contains(&follower) {
-                continue;
-            }
-
-            let fetch = self.memory.fetched.get(&(id.clone(), follower.clone()));
-            let fetched_ns = fetch.map_or(0, |(_, event)| self.time_at(*event));
-            let end = partition
+            let has_all = partition
                 .replicas
                 .get(&follower)
-                .map_or(0, |replica| replica.offsets.end);
-            let is_in_sync = partition.isr.contains(member);
-
-            if end < own.offsets.end && end_ns - fetched_ns > STUCK_NS {
+                .is_some_and(|replica| replica.offsets.end == own.offsets.end);
+            if is_calm && has_all && !partition.isr.contains(member) {
                 problems.push(format!(
-                    "{follower} ends at offset {end}, and has not fetched it since {}",
-                    seconds(fetched_ns)
+                    "{follower} has all records, but is not in the ISR."
                 ));
-            } else if !is_in_sync && end == own.offsets.end && self.memory.repair.is_some() {
-                problems.push(format!("{follower} has all records, but is not in the ISR"));
             }
+            problems.extend(self.silence(id, &follower));
         }
         if problems.is_empty() {
             return;
         }
 
         let sentence = format!(
-            "At the end, {leader} leads {title} with the high watermark {} and the log end {}. {}.",
+            "At the end, {} leads {title} with the high watermark {} and the log end {}. {}",
+            self.node(leader),
             own.high_watermark,
             own.offsets.end,
-            list(problems)
+            problems.join(" ")
         );
         let draft = self.draft("stuck", SURPRISE, sentence).of_log(id);
         draft.machine.clear();
         draft
-            .row(
-                Shape::Decision,
-                format!("The followers of {title} are stuck"),
-            )
+            .row(Shape::Decision, format!("A follower of {title} is stuck"))
             .is_surprise = true;
     }
 

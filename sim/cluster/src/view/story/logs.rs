@@ -40,8 +40,11 @@ impl Narrator<'_> {
             return;
         };
         let records = partition.written_at(log, replica.offsets.end..log.offsets.end);
-        if records.is_empty() || owner == Some(Subject::Quorum) {
+        if records.is_empty() {
             return;
+        }
+        if owner == Some(Subject::Quorum) {
+            return self.tell_metadata_write(log, &records);
         }
 
         let title = self.partitions.title(&log.id);
@@ -226,6 +229,10 @@ impl Narrator<'_> {
         let loss = describe_loss(partition, &gone);
         let epochs = surprise_of_epochs(replica, log);
 
+        let is_journaled =
+            |record: &Record| (replica.segment_synced..replica.synced).contains(&record.offset);
+        let was_in_journal = !replica.is_open && gone.first().is_some_and(is_journaled);
+
         let (sentence, label) = if replica.is_open && replica.disk != log.disk {
             (
                 format!("{node} moves {title} to another disk."),
@@ -279,6 +286,9 @@ impl Narrator<'_> {
             }
         }
         draft.surprise(loss).surprise(epochs);
+        if was_in_journal {
+            draft.add("The journal had synced them, and their segment had not. The start has not brought them back from the journal.");
+        }
         self.memory
             .diverged
             .remove(&(log.id.clone(), node.to_owned()));

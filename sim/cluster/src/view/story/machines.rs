@@ -27,8 +27,15 @@ impl Narrator<'_> {
                 self.fault("kill", format!("{machine} is killed"));
             }
             WorldFact::PowerLost => self.tell_power_loss(machine),
-            WorldFact::Paused => _ = self.fault("pause", format!("{machine} freezes")),
-            WorldFact::Resumed => self.repair(format!("{machine} wakes up")),
+            WorldFact::Paused => {
+                self.memory.away.insert(machine.to_owned());
+                self.fault("pause", format!("{machine} freezes"));
+            }
+            WorldFact::Resumed => {
+                self.memory.away.remove(machine);
+                self.memory.calm_since_ns = event.at_ns;
+                self.repair(format!("{machine} wakes up"));
+            }
             // Each machine gets its own clock before the run begins.
             WorldFact::ClockJumped(ms) if event.at_ns > 0 => {
                 let way = if *ms < 0 { "back" } else { "forward" };
@@ -45,8 +52,18 @@ impl Narrator<'_> {
                 }
             }
             WorldFact::Link { from, to, state } => self.tell_link(from, to, *state),
-            WorldFact::Closed(_, Closing::Fault) => {
-                self.fault_once("reset", format!("A connection of {machine} is reset"));
+            WorldFact::Sent(end) if !end.is_client => {
+                self.memory
+                    .servers
+                    .entry(end.connection)
+                    .or_insert_with(|| machine.to_owned());
+            }
+            WorldFact::Closed(end, Closing::Fault) => {
+                let server = self.memory.servers.get(&end.connection);
+                let to = server
+                    .map(|server| format!(" to {server}"))
+                    .unwrap_or_default();
+                self.fault_once("reset", format!("A connection of {machine}{to} is reset"));
             }
             WorldFact::Marked(mark) => {
                 let machine = self.recording.machine_of(event);
@@ -86,6 +103,7 @@ impl Narrator<'_> {
             }
             ClusterFact::Serves { name, .. } => {
                 self.memory.away.remove(name);
+                self.memory.calm_since_ns = event.at_ns;
                 if !self.memory.served.insert(name.clone()) {
                     let draft = self.draft("serves", HINT, format!("{name} serves again."));
                     draft.row(Shape::Step(name.clone()), "serves again");
@@ -106,22 +124,11 @@ impl Narrator<'_> {
                 let draft = self.draft("failure", SURPRISE, event.detail.clone());
                 draft.row(Shape::Failure, &event.detail).is_surprise = true;
             }
-            ClusterFact::Controls(epoch) => {
-                // The first election only belongs to the start.
-                let weight = if self.partitions.topics.is_empty() && self.memory.away.is_empty() {
-                    HINT
-                } else {
-                    TURN
-                };
-                let machine = self.recording.machine_of(event);
-                let sentence = format!(
-                    "{machine} becomes the active controller, in epoch {epoch} of the metadata log."
-                );
-                let draft = self.draft("controller", weight, sentence);
-                draft
-                    .step("becomes the active controller")
-                    .about(Subject::Quorum);
-            }
+            ClusterFact::Controls(epoch) => self.tell_controller(*epoch),
+            ClusterFact::Applies {
+                end,
+                high_watermark,
+            } => self.tell_applied(*end, *high_watermark),
             ClusterFact::CoordinatorLoaded { partition, end } if *end > 0 => {
                 let sentence = format!(
                     "{machine} becomes the coordinator of {partition}, and loads its state from the records below offset {end}."
@@ -184,10 +191,20 @@ impl Narrator<'_> {
     }
 
     fn tell_start(&mut self, machine: &str) {
-        if !self.memory.booted.insert(machine.to_owned()) {
+        if self.memory.booted.insert(machine.to_owned()) {
+            return;
+        }
+
+        // A node that cannot start is started hundreds of times.
+        let sentence = format!("{machine} starts again.");
+        let draft = if self.memory.ended_itself.remove(machine) {
+            self.draft_once("start", TURN, sentence)
+        } else {
             self.memory.restarts += 1;
-            let sentence = format!("{machine} starts again.");
-            self.draft("start", TURN, sentence).step("starts again");
+            Some(self.draft("start", TURN, sentence))
+        };
+        if let Some(draft) = draft {
+            draft.step("starts again");
         }
     }
 
@@ -198,6 +215,7 @@ impl Narrator<'_> {
             return;
         };
 
+        self.memory.ended_itself.insert(name.to_owned());
         let sentence = format!("{name} ends itself: “{}”.", brief(reason, QUOTE_CHARS_MAX));
         if let Some(draft) = self.draft_once("end", SURPRISE, sentence) {
             draft
@@ -233,6 +251,9 @@ impl Narrator<'_> {
         let link = (from.to_owned(), to.to_owned());
         let before = self.memory.links.insert(link.clone(), state);
         let is_unchanged = before.unwrap_or(LinkState::Sound) == state;
+        if !is_unchanged {
+            self.memory.calm_since_ns = self.event().at_ns;
+        }
         if is_unchanged || self.is_at_repair() {
             return;
         }

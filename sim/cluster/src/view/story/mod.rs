@@ -22,6 +22,7 @@ mod logs;
 mod machines;
 mod narrator;
 mod partitions;
+mod quorum;
 mod reads;
 mod replicas;
 mod requests;

@@ -40,10 +40,16 @@ pub(super) struct Memory {
     /// The machines that have started, and those that have served.
     pub booted: BTreeSet<String>,
     pub served: BTreeSet<String>,
+    /// When a node has last come back, or a link has changed.
+    pub calm_since_ns: u64,
     /// How often any machine has started again.
     pub restarts: u32,
     /// The nodes that do not serve now.
     pub away: BTreeSet<String>,
+    /// The machines whose last process has ended by itself.
+    pub ended_itself: BTreeSet<String>,
+    /// The machine that has accepted each connection.
+    pub servers: BTreeMap<u64, String>,
     /// What nodes warn of at their first start, which is about their settings.
     pub first_warnings: BTreeSet<String>,
     pub links: BTreeMap<Link, LinkState>,

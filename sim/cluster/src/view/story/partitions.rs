@@ -27,8 +27,15 @@ pub(super) struct Partitions {
     pub topics: Vec<(String, String)>,
     /// The ids of the topics that were deleted.
     pub deleted: BTreeSet<String>,
-    /// For the sync that each task of a node waits for: the logs that it covers, and how far.
-    syncs: BTreeMap<(String, u64), Vec<(LogId, i64)>>,
+    /// For the sync that each task of a node waits for: what it covers.
+    syncs: BTreeMap<(String, u64), Vec<Covered>>,
+}
+
+/// The part of a log that a sync covers.
+struct Covered {
+    id: LogId,
+    end: i64,
+    is_of_segment: bool,
 }
 
 #[derive(Default)]
@@ -56,6 +63,8 @@ pub(super) struct Replica {
     pub records: BTreeMap<i64, Record>,
     /// The end of what a finished sync covers.
     pub synced: i64,
+    /// The same without the syncs of the journal.
+    pub segment_synced: i64,
     /// The end of what was written to the journal.
     journaled: i64,
     /// Whether a sync has failed since the log was opened.
@@ -253,9 +262,17 @@ impl Partitions {
                     let has_entries = replica.journaled > replica.synced;
 
                     if files.iter().any(is_segment) {
-                        covered.push((id.clone(), replica.offsets.end));
+                        covered.push(Covered {
+                            id: id.clone(),
+                            end: replica.offsets.end,
+                            is_of_segment: true,
+                        });
                     } else if has_entries && files.iter().any(|file| file == JOURNAL) {
-                        covered.push((id.clone(), replica.journaled));
+                        covered.push(Covered {
+                            id: id.clone(),
+                            end: replica.journaled,
+                            is_of_segment: false,
+                        });
                     }
                 }
                 self.syncs.insert((node.to_owned(), event.task), covered);
@@ -266,13 +283,23 @@ impl Partitions {
 
     fn end_on_disk(&mut self, event: &Event, is_done: bool) {
         let covered = self.syncs.remove(&(event.node.to_string(), event.task));
-        for (id, end) in covered.unwrap_or_default() {
+        for Covered {
+            id,
+            end,
+            is_of_segment,
+        } in covered.unwrap_or_default()
+        {
             let replica = self.replica_mut(&id, &event.node);
             replica.synced_at_ns = event.at_ns;
-            if is_done {
-                replica.synced = replica.synced.max(end.min(replica.offsets.end));
-            } else {
+            if !is_done {
                 replica.has_failed_sync = true;
+                continue;
+            }
+
+            let end = end.min(replica.offsets.end);
+            replica.synced = replica.synced.max(end);
+            if is_of_segment {
+                replica.segment_synced = replica.segment_synced.max(end);
             }
         }
     }
@@ -320,6 +347,7 @@ impl Partition {
             .synced
             .clamp(log.offsets.start.min(log.offsets.end), log.offsets.end);
         replica.journaled = replica.journaled.min(log.offsets.end);
+        replica.segment_synced = replica.segment_synced.min(log.offsets.end);
         replica.high_watermark = replica.high_watermark.min(log.offsets.end);
 
         if !replica.is_open || replica.disk != log.disk {

@@ -25,6 +25,8 @@ struct Read<'a> {
     client: &'a str,
     /// A session leaves out the offsets that have not changed.
     from: Option<i64>,
+    /// The leader epoch of the last record that a follower has.
+    last_epoch: Option<i32>,
     is_committed_only: bool,
 }
 
@@ -51,13 +53,12 @@ impl Narrator<'_> {
                 else {
                     continue;
                 };
+                let asked = asked.iter().find(|asked| asked.partition == index);
                 let read = Read {
                     id,
                     client: self.client_of(exchange),
-                    from: asked
-                        .iter()
-                        .find(|asked| asked.partition == index)
-                        .map(|asked| asked.fetch_offset),
+                    from: asked.map(|asked| asked.fetch_offset),
+                    last_epoch: asked.map(|asked| asked.last_fetched_epoch),
                     is_committed_only: request.isolation_level == READ_COMMITTED,
                 };
 
@@ -90,17 +91,32 @@ impl Narrator<'_> {
         let sentence = format!(
             "{node} tells {follower} that their logs of {title} agree at most below offset {end}."
         );
+        let needless = self.needless_divergence(read, data);
         if let Some(draft) = self.draft_once("divergence", ROUTINE, sentence) {
             let asked = read.from.map_or("Fetch".to_owned(), |from| {
                 format!("Fetch from offset {from}")
             });
-            Narrator::draw(
-                draft.of_log(&read.id),
-                follower,
-                &asked,
-                &format!("the logs diverge at offset {end}"),
-            );
+            let reply = format!("the logs diverge at offset {end}");
+            Narrator::draw(draft.of_log(&read.id), follower, &asked, &reply).surprise(needless);
         }
+    }
+
+    /// A follower is turned back below its last record, though the leader has that record too.
+    fn needless_divergence(&self, read: &Read, data: &PartitionData) -> Option<Surprise> {
+        let node = &*self.event().node;
+        let last = read.from? - 1;
+        let epoch = read.last_epoch?;
+        self.partitions
+            .replica(&read.id, node)?
+            .records
+            .get(&last)
+            .filter(|own| own.epoch == epoch)?;
+
+        let sentence = format!(
+            "But both have offset {last} of epoch {epoch}. {node} takes epoch {} for the last one that they share.",
+            data.diverging_epoch.epoch
+        );
+        surprise(sentence, "they do not")
     }
 
     fn tell_failed_read(&mut self, read: &Read, error: ErrorCode) {

@@ -1,9 +1,12 @@
 //! Sentences about replication: roles, syncs, followers and the high watermark.
 
+use milena_world::LinkState;
+
 use super::draft::{ASIDE, DETAIL, Surprise, surprise};
 use super::narrator::Narrator;
 use super::partitions::Replica;
-use super::words::{name, names, offsets};
+use super::requests::LONG_WAIT_NS;
+use super::words::{name, names, offsets, seconds};
 use crate::facts::{LogId, ReplicaStep};
 
 impl Narrator<'_> {
@@ -137,13 +140,45 @@ impl Narrator<'_> {
             offsets(&committed)
         );
         if replica.synced < offset {
-            sentence += &format!(" It has synced only the offsets below {}.", replica.synced);
+            sentence += &format!(" It has not synced {}.", offsets(&(replica.synced..offset)));
         }
         let draft = self
             .draft("high watermark", DETAIL, sentence)
             .of_log(id)
             .at(committed);
         draft.step(format!("high watermark {offset}"));
+    }
+
+    /// Says since when `follower` has not fetched the records that it lacks, if no fault keeps it from that.
+    pub(super) fn silence(&self, id: &LogId, follower: &str) -> Option<String> {
+        let partition = self.partitions.all.get(id)?;
+        let leader = self.node(partition.leader?);
+        let end = partition
+            .replicas
+            .get(follower)
+            .map_or(0, |replica| replica.offsets.end);
+        let lags = end < partition.replicas.get(&leader)?.offsets.end;
+
+        let (_, fetch) = self
+            .memory
+            .fetched
+            .get(&(id.clone(), follower.to_owned()))?;
+        let fetched_ns = self.time_at(*fetch);
+        let is_silent =
+            self.event().at_ns - fetched_ns.max(self.memory.calm_since_ns) > LONG_WAIT_NS;
+
+        let is_sound = |from: &str, to: &str| {
+            let link = self.memory.links.get(&(from.to_owned(), to.to_owned()));
+            !self.memory.away.contains(from) && link.is_none_or(|link| *link == LinkState::Sound)
+        };
+        let can_fetch = is_sound(follower, &leader) && is_sound(&leader, follower);
+
+        (lags && is_silent && can_fetch).then(|| {
+            format!(
+                "{follower} has sent no fetch that {leader} could serve since {}, although both run and their link works. Its log ends at offset {end}.",
+                seconds(fetched_ns)
+            )
+        })
     }
 
     /// The leader learns from a fetch that a follower has the records below `end`.

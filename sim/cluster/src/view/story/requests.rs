@@ -29,6 +29,7 @@ impl<'r> Narrator<'r> {
         let is_told = match exchange.api {
             ApiKey::Produce => self.tell_acknowledgement(exchange),
             ApiKey::Fetch => self.tell_fetch(exchange),
+            ApiKey::Vote => self.tell_vote(exchange),
             ApiKey::ListOffsets if errors.is_empty() => self.tell_offsets(exchange),
             ApiKey::DeleteRecords if errors.is_empty() => self.tell_deleted_records(exchange),
             _ => self.tell_of_coordinator(exchange, &errors),
