@@ -5,17 +5,35 @@ use std::sync::{Arc, OnceLock};
 
 use milena_client::Client;
 use milena_runtime::sync::mpsc;
+use milena_world::Node;
 
 use super::cluster::{Failed, Output, ScenarioCluster, TIMEOUT};
+use super::history::SharedHistory;
 use super::orders::{Application, Order, Orders, Role};
 use super::words::Command;
+use crate::facts::note_sentence;
+
+/// What the task of an application works with.
+pub(super) struct Context {
+    pub name: String,
+    pub client: Client,
+    pub history: SharedHistory,
+    machine: Node,
+}
+
+impl Context {
+    /// Adds to the story of the run what the application does, such as `processes “tea”`.
+    pub fn tell(&self, action: &str) {
+        note_sentence(&self.machine, &format!("{} {action}.", self.name), action);
+    }
+}
 
 /// Starts the application `name` on a new machine.
 pub(super) fn start<Fut>(
     cluster: &mut ScenarioCluster,
     name: &str,
     role: Role,
-    main: impl FnOnce(Client, Orders) -> Fut,
+    main: impl FnOnce(Context, Orders) -> Fut,
 ) -> Result<(), Failed>
 where
     Fut: Future<Output = ()> + Send + 'static,
@@ -26,7 +44,13 @@ where
     cluster.first()?;
 
     let (orders, received) = mpsc::unbounded_channel();
-    let task = main(cluster.client(name), received);
+    let context = Context {
+        name: name.to_owned(),
+        client: cluster.client(name),
+        history: cluster.history.clone(),
+        machine: cluster.client_node(name),
+    };
+    let task = main(context, received);
     drop(cluster.client_node(name).spawn("application", task));
 
     let application = Application { role, orders };
@@ -48,7 +72,7 @@ pub(super) async fn order_of(cluster: &ScenarioCluster, name: &str, command: &Co
     };
 
     let verbs = match application.role {
-        Role::Member => ["poll", "commit", "leave"].as_slice(),
+        Role::Member => ["poll", "process", "commit", "leave"].as_slice(),
         Role::Producer(_) => &["begin", "consume", "send", "commit", "abort"],
     };
     if !verbs.contains(&command.verb.as_str()) {

@@ -18,10 +18,11 @@ use milena_wire::messages::delete_records_request::{
 use milena_world::Node;
 
 use super::cluster::{Failed, Output, ScenarioCluster, TIMEOUT, partition};
+use super::history::{Received, Sent};
 use super::nodes::REPLICAS_USUAL;
-use super::records::{Pending, short};
+use super::records::{Pending, quoted, short};
 use super::words::Command;
-use crate::facts::{Operation, note_operation};
+use crate::facts::{Operation, note_operation, note_sentence};
 
 const CLIENT: &str = "c1";
 /// The longest value.
@@ -236,7 +237,7 @@ fn settings(command: &Command) -> ProducerConfig {
     ProducerConfig {
         acks,
         idempotent,
-        max_in_flight: if idempotent { 5 } else { 1 },
+        max_in_flight: command.get("in-flight", if idempotent { 5 } else { 1 }),
         // several values of one command go into one batch
         linger: Duration::from_millis(5),
         delivery_timeout: timeout,
@@ -281,9 +282,19 @@ pub(super) async fn produce(cluster: &mut ScenarioCluster, command: &Command) ->
         if acks == Acks::All {
             cluster.expect_kept(&tp, &value, &outcome);
         }
+        let mut history = cluster.history.lock();
+        history.partitions.insert(tp.clone());
+        history.sent.push(Sent {
+            client: name.clone(),
+            partition: tp.clone(),
+            value: value.clone(),
+            outcome: outcome.clone(),
+        });
+
         waiting.push(outcome.clone());
         records.push(Outgoing {
             label,
+            value,
             record,
             outcome,
         });
@@ -305,6 +316,7 @@ pub(super) async fn produce(cluster: &mut ScenarioCluster, command: &Command) ->
 struct Outgoing {
     /// Its name in the events of the run.
     label: String,
+    value: String,
     record: ProducerRecord,
     outcome: Pending,
 }
@@ -319,6 +331,7 @@ async fn send_all(
 ) {
     for Outgoing {
         label,
+        value,
         record,
         outcome,
     } in records
@@ -347,6 +360,11 @@ async fn send_all(
             };
             let offset = ended.as_ref().ok().and_then(|delivered| delivered.offset);
             note_operation(&node, &text, Operation::on(&tp, offset).ending(&label));
+            if let Err(error) = &ended {
+                let action = format!("gives up on {}", quoted(&value));
+                let sentence = format!("The producer of {} {action}: {error}.", node.name());
+                note_sentence(&node, &sentence, &action);
+            }
             *outcome.lock().expect("no holder of this lock panics") = Some(ended);
         }));
     }
@@ -396,15 +414,19 @@ pub(super) async fn wait(cluster: &mut ScenarioCluster, command: &Command) -> Ou
     Ok(lines.join("\n"))
 }
 
+pub(super) fn isolation(command: &Command) -> Isolation {
+    match command.get("isolation", String::new()).as_str() {
+        "committed" => Isolation::ReadCommitted,
+        _ => Isolation::ReadUncommitted,
+    }
+}
+
 pub(super) async fn fetch(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let name = client_name(command);
     let client = cluster.client(&name);
     let tp = partition(command.word(0)).expect("checked when it was read");
     let from = Offset(command.get("from", 0));
-    let isolation = match command.get("isolation", String::new()).as_str() {
-        "committed" => Isolation::ReadCommitted,
-        _ => Isolation::ReadUncommitted,
-    };
+    let isolation = isolation(command);
     let options = FetchOptions {
         max_wait: command.span("wait", Duration::ZERO),
         isolation,
@@ -432,6 +454,8 @@ pub(super) async fn fetch(cluster: &mut ScenarioCluster, command: &Command) -> O
     let mut lines: Vec<String> = Vec::new();
     for record in &fetched.records {
         lines.push(format!("{}  {}", record.offset, record_text(record)));
+        let received = Received::new(&name, &tp, record);
+        cluster.history.lock().read.push(received);
     }
 
     if isolation == Isolation::ReadCommitted {

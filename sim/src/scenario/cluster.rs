@@ -11,6 +11,7 @@ use milena_config::{ConfigError, Origin, ServerConfig, Setting, Settings, parse_
 use milena_types::{LeaderEpoch, NodeId, Offset, PartitionIndex, TopicName, TopicPartition};
 use milena_world::{DiskControl, Node, World};
 
+use super::history::SharedHistory;
 use super::orders::Application;
 use super::premises;
 use super::records::{Pending, Records};
@@ -50,6 +51,7 @@ pub(super) struct ScenarioCluster {
     records: u64,
     /// Records without a result, by their names in the scenario.
     pub pending: BTreeMap<String, Pending>,
+    pub history: SharedHistory,
 }
 
 /// A node of the cluster.
@@ -66,6 +68,7 @@ pub(super) struct PartitionState {
     pub log_start: Offset,
     pub log_end: Offset,
     pub high_watermark: Offset,
+    pub last_stable: Offset,
     pub leader_epoch: LeaderEpoch,
 }
 
@@ -93,6 +96,7 @@ impl ScenarioCluster {
             voters: String::new(),
             records: 0,
             pending: BTreeMap::new(),
+            history: SharedHistory::default(),
         }
     }
 
@@ -327,6 +331,7 @@ impl Server {
             log_start: readable.view.log_start_offset.offset(),
             log_end: readable.view.log_end_offset.offset(),
             high_watermark: readable.high_watermark.offset(),
+            last_stable: readable.last_stable_offset().offset(),
             leader_epoch: readable.leader_epoch,
         })
     }

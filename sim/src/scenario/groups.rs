@@ -8,10 +8,12 @@ use milena_client::{
 use milena_runtime::select;
 use milena_types::TopicPartition;
 
-use super::applications;
-use super::clients::{ask, failed, record_lines};
+use super::applications::{self, Context};
+use super::clients::{ask, failed, isolation, record_lines};
 use super::cluster::{Output, ScenarioCluster};
+use super::history::Received;
 use super::orders::{Orders, Role};
+use super::records::{quoted, short};
 use super::words::Command;
 
 /// The session of a member of a classic group.
@@ -37,7 +39,11 @@ pub(super) async fn join(cluster: &mut ScenarioCluster, command: &Command) -> Ou
 
     let mut config = with_short_session(ConsumerConfig::new(&group));
     config.auto_commit = None;
-    config.offset_reset = OffsetReset::Earliest;
+    config.isolation = isolation(command);
+    config.offset_reset = match command.get("reset", String::new()).as_str() {
+        "latest" => OffsetReset::Latest,
+        _ => OffsetReset::Earliest,
+    };
     let protocol = match Assignor::from_name(&assignor) {
         Some(assignor) => {
             config.assignors = vec![assignor];
@@ -48,16 +54,35 @@ pub(super) async fn join(cluster: &mut ScenarioCluster, command: &Command) -> Ou
         },
     };
 
+    // No request shows the first of these settings, so the story could not explain its effect.
+    let mut settings = Vec::new();
+    if let Some(reset) = command.keys.get("reset") {
+        settings.push(format!("auto.offset.reset={reset}"));
+    }
+    if let Some(isolation) = command.keys.get("isolation") {
+        settings.push(format!("isolation.level=read_{isolation}"));
+    }
+
     let topics = command.words[1..].to_vec();
-    applications::start(cluster, name, Role::Member, |client, orders| async move {
-        let consumer = Consumer::with_protocol(&client, config, protocol);
-        run_member(consumer, topics, orders).await;
+    applications::start(cluster, name, Role::Member, |context, orders| async move {
+        if !settings.is_empty() {
+            context.tell(&format!("starts with {}", settings.join(" and ")));
+        }
+        let consumer = Consumer::with_protocol(&context.client, config, protocol);
+        run_member(&context, consumer, &group, topics, orders).await;
     })?;
     Ok(String::new())
 }
 
 /// Reads until the member leaves, and keeps what happens for the next `poll`.
-async fn run_member(mut consumer: Consumer, topics: Vec<String>, mut orders: Orders) {
+async fn run_member(
+    context: &Context,
+    mut consumer: Consumer,
+    group: &str,
+    topics: Vec<String>,
+    mut orders: Orders,
+) {
+    let mut unprocessed = Vec::new();
     let mut lines = Vec::new();
     if let Err(error) = consumer.subscribe(&topics) {
         lines.push(failed(&error));
@@ -69,7 +94,13 @@ async fn run_member(mut consumer: Consumer, topics: Vec<String>, mut orders: Ord
             order = orders.recv() => order,
             event = consumer.next_event(), if is_reading => {
                 match event {
-                    Ok(event) => lines.extend(event_lines(&event)),
+                    Ok(event) => {
+                        lines.extend(event_lines(&event));
+                        if let ConsumerEvent::Records(batch) = &event {
+                            let mut history = context.history.lock();
+                            unprocessed.extend(history.add_read(&context.name, batch));
+                        }
+                    }
                     Err(error) => {
                         is_reading = error.is_retriable();
                         lines.push(failed(&error));
@@ -84,6 +115,7 @@ async fn run_member(mut consumer: Consumer, topics: Vec<String>, mut orders: Ord
 
         match order.command.verb.as_str() {
             "poll" => order.answer(std::mem::take(&mut lines).join("\n")),
+            "process" => order.answer(process(context, group, std::mem::take(&mut unprocessed))),
             "commit" => match consumer.commit().await {
                 Ok(()) => order.answer("committed"),
                 Err(error) => order.answer(failed(&error)),
@@ -96,6 +128,21 @@ async fn run_member(mut consumer: Consumer, topics: Vec<String>, mut orders: Ord
             }
         }
     }
+}
+
+/// Does the work that `records` stand for, which nothing can take back.
+fn process(context: &Context, group: &str, records: Vec<Received>) -> String {
+    if records.is_empty() {
+        return "nothing to process".to_owned();
+    }
+
+    let mut lines = Vec::new();
+    for record in &records {
+        context.tell(&format!("processes {}", quoted(&record.value)));
+        lines.push(format!("processed {}", short(&record.value)));
+    }
+    context.history.lock().add_processed(group, records);
+    lines.join("\n")
 }
 
 fn event_lines(event: &ConsumerEvent) -> Vec<String> {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use milena_batch::BatchHeader;
 use milena_types::TopicPartition;
 
+use super::checks::{self, Check};
 use super::cluster::{Failed, Output, ScenarioCluster, Server, partition};
 use super::records::short;
 use super::stored::{StoredBatch, batches, disk_of};
@@ -231,6 +232,11 @@ fn producers(server: &Server, tp: &TopicPartition) -> String {
 }
 
 pub(super) async fn expect(cluster: &mut ScenarioCluster, command: &Command) -> Output {
+    if let Some(check) = Check::of(command) {
+        checks::expect(cluster, check, command).await?;
+        return Ok(String::new());
+    }
+
     let name = command.word(1);
     match command.word(0) {
         "serves" | "down" => {

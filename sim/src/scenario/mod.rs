@@ -1,14 +1,17 @@
 //! Scenarios: text files that drive a cluster with commands and have their expected output.
 //! `file.rs` reads and writes the text, `words.rs` parses a command, `verbs.rs` has the table of
 //! commands, and `cluster.rs` the names of the machines. The oracles judge the run, as far as
-//! `premises.rs` allows. A scenario has its own seed and depends on nothing but its text.
+//! `premises.rs` allows, and `checks.rs` has the guarantees that a scenario can ask for beyond that.
+//! A scenario has its own seed and depends on nothing but its text.
 
 mod applications;
+mod checks;
 mod clients;
 mod cluster;
 mod faults;
 mod file;
 mod groups;
+mod history;
 mod inspect;
 mod nodes;
 mod orders;
@@ -27,6 +30,7 @@ use std::time::Duration;
 
 use milena_world::{Options, Ratio, RunResult, World, run_with};
 
+pub(crate) use checks::Check;
 pub use file::{Block, Scenario, docs};
 pub use verbs::usage;
 pub use words::SyntaxError;

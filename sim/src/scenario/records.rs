@@ -149,6 +149,11 @@ fn record_id(index: usize) -> RecordId {
     }
 }
 
+/// A value in a sentence.
+pub(super) fn quoted(value: &str) -> String {
+    format!("“{}”", short(value))
+}
+
 /// A value for the output: long ones are cut, with their length.
 pub(super) fn short(value: &str) -> String {
     match value.char_indices().nth(SHOWN_MAX) {

@@ -1,5 +1,7 @@
 //! Reads the batches of a partition straight from the simulated disk of a node.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use milena_batch::{Batch, BatchHeader, Limits, read_end_marker};
 use milena_log::names::{SegmentFile, base_of};
@@ -12,7 +14,11 @@ use crate::cluster::journal::{entries_of_segment, with_entries, with_tail};
 /// A batch of a log, and whether it is durable.
 pub(super) struct StoredBatch {
     pub header: BatchHeader,
+    /// The offset of each value.
+    pub offsets: Vec<Offset>,
     pub values: Vec<String>,
+    /// How it ends a transaction, if it is a marker.
+    pub ending: Option<Fate>,
     pub durable: bool,
 }
 
@@ -48,11 +54,8 @@ pub(super) fn batches(node: &Cluster, tp: &TopicPartition) -> Vec<StoredBatch> {
                 break;
             };
 
-            batches.push(StoredBatch {
-                header,
-                values: values(bytes.slice(position..end)),
-                durable: durable.get(position..end) == Some(complete),
-            });
+            let is_durable = durable.get(position..end) == Some(complete);
+            batches.push(decode(header, bytes.slice(position..end), is_durable));
             position = end;
         }
     }
@@ -60,7 +63,7 @@ pub(super) fn batches(node: &Cluster, tp: &TopicPartition) -> Vec<StoredBatch> {
     batches
 }
 
-/// Where the first segment of an uncompacted log on `node` starts, and its values by offset.
+/// Where the first segment of a log on `node` starts, and its values by offset.
 pub(super) fn stored_values(
     node: &Cluster,
     tp: &TopicPartition,
@@ -71,37 +74,91 @@ pub(super) fn stored_values(
 
     let mut values = Vec::new();
     for batch in batches(node, tp) {
-        let offsets = (batch.header.base_offset.get()..).map(Offset);
-        values.extend(offsets.zip(batch.values));
+        values.extend(batch.offsets.into_iter().zip(batch.values));
     }
     (bases.min().unwrap_or(Offset::ZERO), values)
 }
 
-fn values(bytes: Bytes) -> Vec<String> {
-    let is_control = BatchHeader::parse(&bytes).is_ok_and(|header| header.attributes.is_control());
-    let Ok(batch) = Batch::parse(bytes) else {
-        return Vec::new();
-    };
-    let Ok(records) = batch.records(&Limits::default()) else {
-        return Vec::new();
-    };
+/// A record of an application in a log.
+pub(super) struct LoggedRecord {
+    pub offset: Offset,
+    pub value: String,
+    pub fate: Fate,
+}
 
-    let mut values = Vec::new();
-    for record in records.flatten() {
-        if is_control && let Ok(Some(marker)) = read_end_marker(&record) {
-            let text = if marker.committed {
-                "(commit marker)"
-            } else {
-                "(abort marker)"
-            };
-            values.push(text.to_owned());
+/// How the transaction of a record has ended. A record without one counts as committed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Fate {
+    Committed,
+    Aborted,
+    Open,
+}
+
+/// The records of a log on `node`, without its markers.
+pub(super) fn logged_records(node: &Cluster, tp: &TopicPartition) -> Vec<LoggedRecord> {
+    // The log is read backwards, so that each marker comes before the records that it decides.
+    let mut endings = BTreeMap::new();
+    let mut records = Vec::new();
+    for batch in batches(node, tp).into_iter().rev() {
+        let producer = batch.header.producer_id.get();
+        if let Some(ending) = batch.ending {
+            endings.insert(producer, ending);
             continue;
         }
 
-        values.push(match record.value {
+        let fate = if batch.header.attributes.is_transactional() {
+            endings.get(&producer).copied().unwrap_or(Fate::Open)
+        } else {
+            Fate::Committed
+        };
+        for (offset, value) in batch.offsets.into_iter().zip(batch.values).rev() {
+            records.push(LoggedRecord {
+                offset,
+                value,
+                fate,
+            });
+        }
+    }
+
+    records.reverse();
+    records
+}
+
+/// The batch in `bytes`. It has no records if they are damaged.
+fn decode(header: BatchHeader, bytes: Bytes, durable: bool) -> StoredBatch {
+    let mut stored = StoredBatch {
+        header,
+        offsets: Vec::new(),
+        values: Vec::new(),
+        ending: None,
+        durable,
+    };
+    let Ok(batch) = Batch::parse(bytes) else {
+        return stored;
+    };
+    let Ok(records) = batch.records(&Limits::default()) else {
+        return stored;
+    };
+
+    for record in records.flatten() {
+        stored.offsets.push(record.offset);
+        if stored.header.attributes.is_control()
+            && let Ok(Some(marker)) = read_end_marker(&record)
+        {
+            let (ending, text) = if marker.committed {
+                (Fate::Committed, "(commit marker)")
+            } else {
+                (Fate::Aborted, "(abort marker)")
+            };
+            stored.ending = Some(ending);
+            stored.values.push(text.to_owned());
+            continue;
+        }
+
+        stored.values.push(match record.value {
             Some(value) => String::from_utf8_lossy(&value).into_owned(),
             None => "(null)".to_owned(),
         });
     }
-    values
+    stored
 }

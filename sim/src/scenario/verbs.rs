@@ -5,6 +5,7 @@ use std::fmt::Write;
 use std::future::Future;
 use std::pin::Pin;
 
+use super::checks::Check;
 use super::cluster::{Output, ScenarioCluster, partition};
 use super::words::{Command, SyntaxError, span};
 use super::{applications, clients, faults, groups, inspect, nodes, replicas, transactions};
@@ -80,6 +81,13 @@ const EXPECTED: &[&str] = &[
     "leader",
     "serves",
     "down",
+    "no-loss",
+    "no-duplicates",
+    "in-order",
+    "at-least-once",
+    "exactly-once",
+    "no-aborted-reads",
+    "progress",
 ];
 /// Those of classic groups, and those of the coordinator (KIP-848).
 const ASSIGNORS: &[&str] = &[
@@ -187,8 +195,8 @@ const VERBS: &[Verb] = &[
     },
     Verb {
         name: "produce",
-        takes: "PARTITION VALUE… [key=K] [acks=all|1|0] [idempotent=no] [producer=P] [client=C] \
-                [timeout=30s] [pad=N] [as=NAME]",
+        takes: "PARTITION VALUE… [key=K] [acks=all|1|0] [idempotent=no] [in-flight=N] \
+                [producer=P] [client=C] [timeout=30s] [pad=N] [as=NAME]",
         what: "send records and wait for their results; with `as`, wait later by `await`",
         words: &[Form::Partition, Form::Any],
         least: 2,
@@ -197,6 +205,7 @@ const VERBS: &[Verb] = &[
             ("key", Form::Any),
             ("acks", Form::OneOf(&["all", "1", "0"])),
             ("idempotent", Form::OneOf(&["yes", "no"])),
+            ("in-flight", Form::OneOf(&["1", "2", "3", "4", "5"])),
             ("producer", Form::Any),
             ("client", Form::Any),
             ("timeout", Form::Span),
@@ -265,12 +274,18 @@ const VERBS: &[Verb] = &[
     },
     Verb {
         name: "join",
-        takes: "MEMBER TOPIC… group=G [assignor=range|cooperative-sticky|server-uniform|…]",
+        takes: "MEMBER TOPIC… group=G [assignor=range|cooperative-sticky|server-uniform|…] \
+                [reset=earliest|latest] [isolation=uncommitted|committed]",
         what: "start a member of a group; with an assignor of the server it speaks KIP-848",
         words: &[Form::Any, Form::Any],
         least: 2,
         repeats: true,
-        keys: &[("group", Form::Any), ("assignor", Form::OneOf(ASSIGNORS))],
+        keys: &[
+            ("group", Form::Any),
+            ("assignor", Form::OneOf(ASSIGNORS)),
+            ("reset", Form::OneOf(&["earliest", "latest"])),
+            ("isolation", Form::OneOf(&["uncommitted", "committed"])),
+        ],
         act: |s, c| Box::pin(groups::join(s, c)),
         ..BASE
     },
@@ -281,6 +296,13 @@ const VERBS: &[Verb] = &[
         repeats: true,
         keys: &[("for", Form::Span)],
         act: |s, c| Box::pin(groups::poll(s, c)),
+        ..WITH_NAME
+    },
+    Verb {
+        name: "process",
+        takes: "MEMBER",
+        what: "do the work for the records that a member has got; `expect at-least-once` counts it",
+        act: |s, c| Box::pin(applications::order(s, c)),
         ..WITH_NAME
     },
     Verb {
@@ -335,12 +357,18 @@ const VERBS: &[Verb] = &[
     Verb {
         name: "expect",
         takes: "high-watermark|log-start PARTITION N, records PARTITION VALUE…, \
-                leader PARTITION NODE, serves|down NODE [on=NODE]",
+                leader PARTITION NODE, serves|down NODE [on=NODE], \
+                no-loss|no-duplicates|no-aborted-reads TOPIC, progress TOPIC [within=10s], \
+                in-order|at-least-once|exactly-once TOPIC [group=G]",
         what: "fail unless this is true; --rewrite does not change it",
         words: &[Form::OneOf(EXPECTED), Form::Any, Form::Any],
         least: 2,
         repeats: true,
-        keys: &[("on", Form::Any)],
+        keys: &[
+            ("on", Form::Any),
+            ("group", Form::Any),
+            ("within", Form::Span),
+        ],
         act: |s, c| Box::pin(inspect::expect(s, c)),
         ..BASE
     },
@@ -577,7 +605,31 @@ pub(super) fn check(command: &Command) -> Result<(), SyntaxError> {
         }
     }
 
+    check_expectation(command)?;
     check_second_word(command)
+}
+
+/// Rejects an argument of `expect` that its first word would ignore.
+fn check_expectation(command: &Command) -> Result<(), SyntaxError> {
+    if command.verb != "expect" {
+        return Ok(());
+    }
+
+    let what = command.word(0);
+    let check = Check::of(command);
+    for key in command.keys.keys() {
+        if !check.map_or(key == "on", |check| check.takes(key)) {
+            return Err(command.wrong(format!("`expect {what}` takes no `{key}=`"), None));
+        }
+    }
+
+    if check.is_some_and(Check::needs_group) && !command.keys.contains_key("group") {
+        return Err(command.wrong("`group=` is missing", None));
+    }
+    if check.is_some() && command.words.len() > 2 {
+        return Err(command.wrong(format!("`expect {what}` takes one topic"), None));
+    }
+    Ok(())
 }
 
 /// Checks the second word, whose form depends on the first.
@@ -662,6 +714,10 @@ mod tests {
         assert!(wrong("show trail quotes-0").contains("such as `quotes-0@7`"));
         assert!(wrong("heal n1").contains("unexpected argument `n1`"));
         assert!(wrong("start n1 what=1").contains("`start` takes no `what=`"));
+        assert!(wrong("expect exactly-once quotes").contains("`group=` is missing"));
+        assert!(wrong("expect no-loss quotes on=n1").contains("`expect no-loss` takes no `on=`"));
+        assert!(wrong("expect serves n1 within=1s").contains("takes no `within=`"));
+        assert!(wrong("expect no-loss quotes orders").contains("takes one topic"));
     }
 
     #[test]

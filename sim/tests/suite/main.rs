@@ -4,6 +4,7 @@
 mod app;
 mod background;
 mod bench;
+mod checks;
 mod companions;
 mod control_plane;
 mod double_run;
