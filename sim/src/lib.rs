@@ -14,6 +14,8 @@ mod checkout;
 #[cfg(feature = "command-line")]
 pub mod command;
 pub mod drawings;
+#[cfg(feature = "command-line")]
+mod gallery;
 pub mod guarantees;
 pub mod museum;
 #[cfg(feature = "command-line")]

@@ -1,5 +1,5 @@
-//! The command line: `run`, `hunt`, `replay`, `shrink`, `scenario`, `museum`, `mutants`, `oracles`,
-//! `test`, `serve`, `ctl`, `bench`. It only parses and prints.
+//! The command line: `run`, `hunt`, `replay`, `shrink`, `scenario`, `gallery`, `museum`, `mutants`,
+//! `oracles`, `test`, `serve`, `ctl`, `bench`. It only parses and prints.
 
 /// `println!` for commands. A closed pipe is no error; a full disk is.
 macro_rules! say {
@@ -10,6 +10,7 @@ mod bench;
 mod ctl;
 mod drawing;
 mod failures;
+mod gallery;
 mod hunt;
 mod input;
 mod museum;
@@ -77,6 +78,7 @@ enum Command {
     Museum(museum::Museum),
     Mutants(mutants::Mutants),
     Scenario(scenario::Play),
+    Gallery(gallery::Gallery),
     /// List the checks of every run, or write the pages generated from them
     Oracles(oracles::Oracles),
     Serve(serve::Serve),
@@ -134,6 +136,7 @@ fn execute(command: Command) -> Result<bool, Problem> {
         Command::Museum(museum) => museum::museum(&museum),
         Command::Mutants(options) => mutants::mutants(&options),
         Command::Scenario(play) => scenario::play(&play),
+        Command::Gallery(options) => gallery::gallery(&options),
         Command::Oracles(oracles) => oracles::oracles(&oracles),
         Command::Test(options) => Ok(test::test(*options)),
         Command::Serve(serve) => serve::serve(serve),

@@ -13,6 +13,7 @@ mod drills;
 mod explain;
 mod floors;
 mod found;
+mod gallery;
 mod health;
 mod help;
 mod lifetime;

@@ -16,6 +16,8 @@ fn scenarios() -> Vec<PathBuf> {
     let folders = fs::read_dir(root().join("scenarios"))
         .expect("the folder of scenarios")
         .flatten();
+    // Half of the gallery must fail, which its own test checks.
+    let folders = folders.filter(|folder| folder.file_name() != "gallery");
     let files =
         folders.flat_map(|folder| fs::read_dir(folder.path()).into_iter().flatten().flatten());
     let mut found: Vec<PathBuf> = files
