@@ -211,13 +211,17 @@ impl Layout {
         // The box stays nearly centred, so that it is clear to which lane it belongs.
         let to_edge = centre.min(self.width - centre) - MARGIN;
         let room = (2 * to_edge).clamp(LABEL_WIDTH / 2, LABEL_WIDTH);
-        let label = Label::wrapped(text, room - 2 * PADDING_X, style.is_bold);
+        let label = Label::balanced(text, room - 2 * PADDING_X, LABEL_WIDTH, style.is_bold);
         let width = label.width + 2 * PADDING_X;
         let height = label.height() + 2 * PADDING_Y;
 
         // A wide box covers other lanes too, so a mark on its edge points out its own.
-        strip.put_box(self.inside(centre, width), width, height, &label, style);
-        if width > self.lane_width() {
+        let middle = self.inside(centre, width);
+        strip.put_box(middle, width, height, &label, style);
+        if self
+            .centres()
+            .any(|other| other != centre && (other - middle).abs() <= width / 2)
+        {
             let top = strip.height;
             let ink = style.ink;
             strip.shapes +=
@@ -235,7 +239,7 @@ impl Layout {
 
         let between = (end - start).abs() - 2 * PADDING_X;
         let room = between.max(LABEL_WIDTH * 2 / 3);
-        let label = Label::wrapped(text, room, style.is_bold);
+        let label = Label::balanced(text, room, LABEL_WIDTH, style.is_bold);
         let width = label.width + PADDING_X;
 
         // The box hides the lanes that would cross the text.

@@ -45,6 +45,23 @@ impl Label {
         }
     }
 
+    /// As [`Label::wrapped`], with lines of about equal length. A long word, such as the name of an
+    /// error, widens the room up to `room_max` before it is broken.
+    pub fn balanced(text: &str, room: i32, room_max: i32, is_bold: bool) -> Label {
+        let words = text.split_whitespace().map(|word| width_of(word, is_bold));
+        let room_min = words.max().unwrap_or(0).min(room_max);
+
+        let mut label = Label::wrapped(text, room.max(room_min), is_bold);
+        while label.width > room_min {
+            let narrower = Label::wrapped(text, label.width - 1, is_bold);
+            if narrower.lines.len() > label.lines.len() {
+                break;
+            }
+            label = narrower;
+        }
+        label
+    }
+
     pub fn height(&self) -> i32 {
         LINE_HEIGHT * self.lines.len() as i32
     }

@@ -59,7 +59,7 @@ const effects = Array.from({ length: N }, () => null);
 for (let i = 0; i < N; i++) for (const c of D.c[i]) (effects[c] ??= []).push(i);
 
 // ---- the content of the lanes, from the events ---------------------------------------------------------------------
-const order = [...D.nodes].filter(n => n !== 'world' && n !== 'lab');
+const order = [...D.nodes].filter(n => n !== 'world' && n !== 'lab' && n !== '(lab)');
 const servers = new Set();
 for (let i = 0; i < N; i++) if (kind(i) === 'serves' || kind(i) === 'watermark' || kind(i) === 'leads') servers.add(node(i));
 servers.delete('world');
@@ -192,9 +192,10 @@ function layout(room) {
     const dead = at('kill', 'power-loss', 'died', 'crash', 'exit', 'abandoned');
     track(l, 26, C.red, 'cross', i => dead(i) || (story(i) && node(i) === n && /^disk-(fault|stall|rot|size|new)/.test(kind(i)) && !D.d[i].endsWith('None')), 'story');
   }
-  // the replicas of a partition are together, and internal topics come last
-  const internal = p => p.name.startsWith('__');
-  for (const p of [...parts.values()].sort((a, b) => internal(a) - internal(b) || named(a.name, b.name) || named(a.node, b.node))) {
+  // the replicas of a partition are together; the one that the story ends with comes first, and internal topics last
+  const followed = STORY.lines.at(-1)?.replicas[0]?.partition;
+  const rank = p => p.name === followed ? 0 : p.name.startsWith('__') ? 2 : 1;
+  for (const p of [...parts.values()].sort((a, b) => rank(a) - rank(b) || named(a.name, b.name) || named(a.node, b.node))) {
     const q = lane(p.name, PART, { node: p.node, part: p });
     q.top = p.end.concat(p.durable, p.mark).reduce((m, [, v]) => Math.max(m, v), 1);
     const about = k => i => node(i) === p.node && kind(i) === k && subject(i) === p.name;
@@ -281,7 +282,7 @@ function gutter() {
   for (const l of lanes) {
     g.strokeStyle = C.line; g.beginPath(); g.moveTo(0, l.y + l.h + .5); g.lineTo(width, l.y + l.h + .5); g.stroke();
     g.fillStyle = l.part ? C.soft : C.ink; g.font = font(12, l.part ? 400 : 600);
-    g.fillText(l.label, 18, l.y + (l.server || l.part ? 17 : l.h / 2 + 4));
+    g.fillText(clip(l.label, GUTTER - 20), 18, l.y + (l.server || l.part ? 17 : l.h / 2 + 4));
     g.font = font(10); g.fillStyle = C.faint;
     if (l.server) {
       if (shown.has('wire')) g.fillText('messages', 62, l.y + 14);

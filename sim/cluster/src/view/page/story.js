@@ -34,7 +34,8 @@ function drawing(strips) {
 }
 
 const seconds = (line) => `${(line.us / 1e6).toFixed(3)} s`;
-const placeOf = (line) => `#at=${line.shown ?? 0}&chain=1`;
+/** The timeline of a long run lacks its beginning, and with it the events of some lines. */
+const placeOf = (line) => (line.shown === null ? '#timeline' : `#at=${line.shown}&chain=1`);
 
 function lineItem(line, index) {
   const time = element('a', 'time', seconds(line));
@@ -46,6 +47,8 @@ function lineItem(line, index) {
 
   const item = element('li', 'line', element('div', 'words', time, element('p', '', line.sentence)), strips);
   item.classList.toggle('surprise', line.is_surprise);
+  item.classList.toggle('band', !line.has_lane);
+  item.classList.toggle('fault', line.fault !== null);
   item.addEventListener('click', () => moveTo(index));
   return item;
 }

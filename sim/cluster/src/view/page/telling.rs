@@ -7,7 +7,7 @@ use milena_world::{Event, Failure, LinkState, WorldFact, fact_of};
 use serde_json::{Value, json};
 
 use crate::view::drawing::{self, Layout};
-use crate::view::{Line, ReplicaState, Scope, Shape, Story};
+use crate::view::{Line, ReplicaState, Row, Scope, Shape, Story};
 
 /// The width of the drawing on a phone.
 const NARROW_WIDTH: i32 = 380;
@@ -82,13 +82,13 @@ impl Telling {
                 "sentence": line.sentence,
                 "is_surprise": line.is_surprise,
                 "is_failure": line.rows.iter().any(|row| row.shape == Shape::Failure),
+                "has_lane": line.rows.iter().any(has_lane),
                 "fault": fault.map(|row| &row.label),
                 "drawings": layouts.each_ref().map(|layout| layout.element(&layout.rows(line))),
                 "replicas": Vec::from_iter(line.replicas.iter().map(replica_data)),
             }));
         }
 
-        let command_data = |command: &Command| json!({ "event": command.event, "comment": command.comment, "text": command.text });
         json!({
             "layouts": layouts.each_ref().map(layout_data),
             "lines": lines,
@@ -100,6 +100,10 @@ impl Telling {
 
 fn is_fault(line: &Line) -> bool {
     line.rows.iter().any(|row| row.shape == Shape::Fault)
+}
+
+fn has_lane(row: &Row) -> bool {
+    matches!(row.shape, Shape::Message { .. } | Shape::Step(_))
 }
 
 /// A line for each fault of a run.
@@ -189,6 +193,10 @@ fn replica_data(replica: &ReplicaState) -> Value {
         "records": replica.records,
         "earlier": replica.earlier,
     })
+}
+
+fn command_data(command: &Command) -> Value {
+    json!({ "event": command.event, "comment": command.comment, "text": command.text })
 }
 
 fn cut_data(cut: &Cut) -> Value {
