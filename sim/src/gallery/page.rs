@@ -56,7 +56,7 @@ fn section(entry: &Entry) -> String {
     let mut story = String::new();
     for (number, line) in (1..).zip(&entry.story.lines) {
         let emphasis = if line.is_surprise { "**" } else { "" };
-        let sentence = without_times(&line.sentence);
+        let sentence = &line.timeless;
         story.push_str(&format!("{number}. {emphasis}{sentence}{emphasis}\n"));
     }
 
@@ -90,14 +90,6 @@ fn section(entry: &Entry) -> String {
         why = fixed.explanation,
         changes = changes(&failing.commands, &fixed.commands),
     )
-}
-
-/// A line of a story without the later sentences that say how long something took.
-fn without_times(line: &str) -> String {
-    let mut sentences = line.split_inclusive(". ");
-    let mut text = sentences.next().unwrap_or_default().to_owned();
-    text.extend(sentences.filter(|sentence| !sentence.trim_end().ends_with(" s.")));
-    text.trim_end().to_owned()
 }
 
 /// What the user sees if `check` fails.

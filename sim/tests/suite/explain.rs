@@ -1,6 +1,6 @@
 //! The table of events explains a failure, and follows a record.
 
-use milena_sim::view::Moment;
+use milena_sim::view::{Explanation, Moment};
 
 use crate::support::{recorded, sim};
 
@@ -14,7 +14,7 @@ producer records=3
 ";
 
 /// The lines of a small terminal.
-const SCREEN_LINES: usize = 30;
+const SCREEN_LINES: usize = 24;
 
 #[test]
 fn the_table_shows_the_promise_the_refusal_and_its_own_command() {
@@ -59,4 +59,21 @@ fn a_record_is_followed_to_its_send_and_to_the_power_loss() {
     let chain = kinds(&view.follow(last_read));
     assert!(chain.contains(&"power-loss"), "{chain:?}");
     assert!(chain.ends_with(&["request-in", "send"]), "{chain:?}");
+}
+
+#[test]
+fn a_failure_without_a_story_has_the_write_and_the_power_loss_of_its_record() {
+    let plan = include_str!("../../../scenarios/failing/lost-records.plan");
+    let (outcome, view) = recorded(plan.parse().unwrap());
+    let explanation = Explanation::of(&view, outcome.result.failure.as_ref().unwrap());
+
+    let kinds = Vec::from_iter(
+        explanation
+            .events
+            .iter()
+            .map(|index| view.moments[*index].kind.as_str()),
+    );
+    for kind in ["request-in", "write", "power-loss", "fault", "acknowledged"] {
+        assert!(kinds.contains(&kind), "{kind}: {}", explanation.text(&view));
+    }
 }

@@ -88,9 +88,10 @@ impl Costs {
             for (unit, (name, _)) in WORK.iter().enumerate() {
                 let before = small.of_task(task)[unit];
                 let after = amounts[unit];
-                if after > limit(task, unit, before) {
+                let limit = limit(task, unit, before);
+                if after > limit {
                     return Err(format!(
-                        "costs the task `{task}` {before} {name}, and {after} after {SCALE} times the history"
+                        "costs the task `{task}` {before} {name}, and {after} after {SCALE} times the history, which is above the limit of {limit}"
                     ));
                 }
             }

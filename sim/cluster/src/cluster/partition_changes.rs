@@ -7,10 +7,7 @@ use milena_types::Uuid;
 use milena_wire::metadata_record::MetadataRecord;
 use milena_world::{Data, World};
 
-use crate::facts::{self, ClusterFact};
-
-/// The leader in a change that leaves the leader as it is.
-const NO_LEADER_CHANGE: i32 = -2;
+use crate::facts::{self, ClusterFact, NO_LEADER_CHANGE};
 
 /// The names of topics, by id.
 #[derive(Default)]

@@ -9,7 +9,7 @@ use milena_wire::metadata_record::MetadataRecord;
 use super::values::{LogId, MetadataChange, PartitionChange};
 
 /// The leader in a change that leaves the leader as it is.
-const NO_LEADER_CHANGE: i32 = -2;
+pub(crate) const NO_LEADER_CHANGE: i32 = -2;
 /// Kafka's numbers for the resources that have settings.
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;

@@ -12,7 +12,7 @@ mod values;
 use milena_world::{Data, Node, World, digest};
 
 pub(crate) use listener::listen;
-pub(crate) use metadata::change_of;
+pub(crate) use metadata::{NO_LEADER_CHANGE, change_of};
 pub use operations::{Operation, note_observation, note_operation};
 pub(crate) use records::{Record, RecordKind, records_in};
 pub use values::Subject;

@@ -7,7 +7,7 @@ use milena_world::{Event, Failure, LinkState, WorldFact, fact_of};
 use serde_json::{Value, json};
 
 use crate::view::drawing::{self, Layout};
-use crate::view::{Line, ReplicaState, Row, Scope, Shape, Story};
+use crate::view::{Line, ReplicaState, Row, Shape, Story};
 
 /// The width of the drawing on a phone.
 const NARROW_WIDTH: i32 = 380;
@@ -43,7 +43,7 @@ impl Telling {
     /// screen has no room.
     pub fn of(events: &[Event], failure: Option<&Failure>) -> Telling {
         let mut story = Story::of(events, failure);
-        for fault in faults(events) {
+        for fault in Story::faults(events).lines {
             let is_same = |line: &Line| line.event == fault.event && is_fault(line);
             if !story.lines.iter().any(is_same) {
                 let place = story.lines.partition_point(|line| line.event < fault.event);
@@ -104,21 +104,6 @@ fn is_fault(line: &Line) -> bool {
 
 fn has_lane(row: &Row) -> bool {
     matches!(row.shape, Shape::Message { .. } | Shape::Step(_))
-}
-
-/// A line for each fault of a run.
-fn faults(events: &[Event]) -> Vec<Line> {
-    // The story of a failure takes only a few lines of each kind, so this one ends before it.
-    let is_failure = |index: &usize| matches!(fact_of(events, *index), Some(WorldFact::Failed));
-    let end = (0..events.len()).find(is_failure).unwrap_or(events.len());
-    let scope = Scope {
-        lines_max: usize::MAX,
-        ..Scope::default()
-    };
-
-    let mut lines = Story::within(&events[..end], None, &scope).lines;
-    lines.retain(is_fault);
-    lines
 }
 
 fn cuts(events: &[Event]) -> Vec<Cut> {

@@ -75,6 +75,7 @@ fn likeness(draft: &Draft) -> Likeness<'_> {
 fn weigh(drafts: &[Draft], focus: &Focus) -> Vec<(usize, f64)> {
     let last = just_before_failure(drafts, focus);
     let mut seen = BTreeSet::new();
+    let has_totals = focus.subjects.is_empty() && drafts.iter().any(|draft| draft.kind == "totals");
 
     let mut weights = Vec::new();
     for (index, draft) in drafts.iter().enumerate() {
@@ -83,10 +84,11 @@ fn weigh(drafts: &[Draft], focus: &Focus) -> Vec<(usize, f64)> {
         // What nodes do among themselves matters only if something has failed.
         let is_backstage = matches!(
             draft.kind,
-            "warning" | "state" | "role" | "unsynced files" | "rename"
+            "warning" | "state" | "role" | "unsynced files" | "rename" | "removal"
         ) || draft.subjects.contains(&Subject::Quorum);
-        if !focus.concerns(draft) || (is_backstage && focus.failure.is_none() && !draft.is_surprise)
-        {
+        let is_hidden = is_backstage && focus.failure.is_none() && !draft.is_surprise;
+        let is_in_totals = has_totals && draft.weight <= TURN && draft.rows.len() > 1;
+        if !focus.concerns(draft) || is_hidden || is_in_totals {
             weight *= ELSEWHERE;
         }
 
@@ -124,9 +126,18 @@ fn just_before_failure(drafts: &[Draft], focus: &Focus) -> BTreeSet<usize> {
     let (hints, others): (Vec<usize>, Vec<usize>) = newest_first
         .into_iter()
         .partition(|index| drafts[*index].weight == HINT);
-    let is_on_machine = |index: &&usize| drafts[**index].machine == focus.machine;
     let is_on_subject =
         |index: &&usize| !focus.subjects.is_empty() && !drafts[**index].subjects.is_empty();
+
+    // A client may notice what the node that has answered it last has done.
+    let answering = others
+        .iter()
+        .find(is_on_subject)
+        .map(|index| &drafts[*index].machine);
+    let is_on_machine = |index: &&usize| {
+        let machine = &drafts[**index].machine;
+        *machine == focus.machine || Some(machine) == answering
+    };
 
     let mut last = BTreeSet::new();
     last.extend(hints.iter().filter(is_on_machine).take(LAST_MAX));

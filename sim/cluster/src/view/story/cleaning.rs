@@ -1,5 +1,6 @@
 //! Sentences about the cleaner.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::draft::{ASIDE, ROUTINE, SURPRISE, Surprise, surprise};
@@ -123,23 +124,32 @@ fn surprise_of_swap(replica: &Replica, removed: &[Record], kept: &[Record]) -> O
         return surprise(sentence, "a foreign record appears");
     }
 
+    let mut offsets_by_key: BTreeMap<u64, BTreeSet<i64>> = BTreeMap::new();
+    for record in replica.records.values() {
+        if let Some(key) = record.key {
+            offsets_by_key.entry(key).or_default().insert(record.offset);
+        }
+    }
+
     for record in removed
         .iter()
-        .filter(|record| record.kind == RecordKind::Plain)
+        .filter(|record| record.kind == RecordKind::Plain && record.key.is_some())
     {
-        let later = replica.within(record.offset + 1..i64::MAX);
+        let of_key = record.key.and_then(|key| offsets_by_key.get(&key));
+        let mut later = of_key
+            .into_iter()
+            .flat_map(|offsets| offsets.range(record.offset + 1..));
         let what = format!("{} at offset {}", name(record), record.offset);
-        match later.iter().find(|other| other.key == record.key) {
+        match later.next() {
             None => {
                 return surprise(
                     format!("No later record has the key of {what}."),
                     "the newest value of its key",
                 );
             }
-            Some(next) if next.offset >= replica.high_watermark && replica.leads => {
+            Some(next) if *next >= replica.high_watermark && replica.leads => {
                 let sentence = format!(
-                    "The record that replaces {what} is at offset {}, and is not committed.",
-                    next.offset
+                    "The record that replaces {what} is at offset {next}, and is not committed."
                 );
                 return surprise(sentence, "its successor is not committed");
             }

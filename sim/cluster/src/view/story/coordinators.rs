@@ -15,10 +15,10 @@ use milena_wire::messages::share_fetch_request::ShareFetchRequest;
 use milena_wire::messages::sync_group_request::SyncGroupRequest;
 use milena_wire::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
 
-use super::draft::{HINT, ROUTINE, Surprise, TURN, surprise};
+use super::draft::{DETAIL, HINT, ROUTINE, Surprise, TURN, surprise};
 use super::narrator::Narrator;
 use super::requests::subject_of;
-use super::words::{count, list, names, offsets};
+use super::words::{list, names, offsets};
 use crate::facts::Subject;
 use crate::view::connections::Exchange;
 
@@ -73,6 +73,7 @@ impl Narrator<'_> {
         let client = self.client_of(exchange);
         let codes = list(errors.iter().map(|code| code.name()));
         let (told, weight) = match errors.iter().find(|code| !code.is_retriable()) {
+            _ if errors.is_empty() && exchange.api == ApiKey::SyncGroup => (told, DETAIL),
             _ if errors.is_empty() => (told, ROUTINE),
             Some(ErrorCode::RebalanceInProgress) => (
                 told.answer("tells it to join again".to_owned(), "join again"),
@@ -153,7 +154,11 @@ impl Narrator<'_> {
     /// `orders-0`, for a topic that is given by its name or by its id.
     fn partition_name(&self, topic: &str, id: Uuid, index: i32) -> String {
         let log = self.partitions.find(topic, id, index);
-        log.map_or_else(|| format!("{topic}-{index}"), |log| log.name)
+        match log {
+            Some(log) => log.name,
+            None if topic.is_empty() => format!("partition {index} of the topic {id}"),
+            None => format!("{topic}-{index}"),
+        }
     }
 
     fn of_group(&self, exchange: &Exchange, is_accepted: bool) -> Option<Told> {
@@ -164,12 +169,10 @@ impl Narrator<'_> {
                     .group_instance_id
                     .map(|id| format!(" as the static member {id}"));
                 let generation = response.generation_id;
-                let role = match response.leader == response.member_id {
-                    true => format!(
-                        "makes it the leader of {}",
-                        count(response.members.len(), "member")
-                    ),
-                    false => "takes it in".to_owned(),
+                let role = match response.members.len() {
+                    0 => "takes it in".to_owned(),
+                    1 => "takes it in as the only member".to_owned(),
+                    members => format!("makes it the leader of {members} members"),
                 };
                 let joins = format!(
                     "joins the group {}{}",
@@ -419,7 +422,9 @@ impl Narrator<'_> {
                         let partition =
                             self.partition_name("", topic.topic_id, part.partition_index);
                         for records in &part.acquired_records {
-                            let place = offsets(&(records.first_offset..records.last_offset + 1));
+                            let place = offsets(
+                                &(records.first_offset..records.last_offset.saturating_add(1)),
+                            );
                             acquired.push(format!(
                                 "{place} of {partition} in delivery {}",
                                 records.delivery_count

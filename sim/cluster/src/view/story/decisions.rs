@@ -80,7 +80,7 @@ impl Narrator<'_> {
             .map_or(self.now, |draft| draft.event);
 
         let label = format!(
-            "The controller takes {} for gone, and fences it",
+            "The controller fences {}, so that it leads nothing",
             self.node(broker)
         );
         self.decision("fenced", ASIDE, &label).event = first;
@@ -98,6 +98,12 @@ impl Narrator<'_> {
             label += &format!(", and {} leads it", self.node(leader));
         }
 
+        let isr = change
+            .isr
+            .as_deref()
+            .filter(|isr| isr.len() < replicas.len());
+        let in_sync = isr.map(|isr| format!("Its ISR has only {}.", self.nodes(isr)));
+
         let topic = change
             .id
             .name
@@ -110,6 +116,9 @@ impl Narrator<'_> {
             .cloned()
             .unwrap_or_default();
         let draft = self.decision("creation", TURN, &label).of_log(&change.id);
+        if let Some(in_sync) = in_sync {
+            draft.add(&in_sync);
+        }
         if !settings.is_empty() {
             draft.add(&format!(
                 "Its topic has {}.",
@@ -283,6 +292,11 @@ impl Narrator<'_> {
 
 /// The acknowledged records that the replica on `node` lacks, though it has not deleted them.
 fn missing_records(partition: &Partition, node: &str) -> Option<(Range<i64>, Surprise)> {
+    // Without the steps of logs, as in a lifetime, nothing is known about replicas.
+    if partition.written.is_empty() {
+        return None;
+    }
+
     let end = partition
         .replicas
         .get(node)

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use milena_log::journal::JOURNAL;
+use milena_log::journal::format::{FIRST_GROUP, Header};
 use milena_world::{Data, DiskAction, DiskChange, DiskEffect, DiskError, DiskOp, WorldFact};
 
-use super::draft::{ASIDE, FAULT, TURN};
+use super::draft::{ASIDE, FAULT, TURN, surprise};
 use super::narrator::Narrator;
-use super::words::list;
+use super::words::{list, names, span};
 use crate::view::recording::Known;
 
 /// The most files that a sentence names.
@@ -73,8 +75,83 @@ impl Narrator<'_> {
             _ => {}
         }
 
+        if let (DiskAction::Write(..FIRST_GROUP), Data::Bytes(bytes)) = (action, &event.data)
+            && path == JOURNAL
+            && let Ok(header) = Header::decode(bytes)
+        {
+            self.tell_freed_journal(disk, header.oldest.sequence);
+        }
+        if let Some((log, file)) = path
+            .split_once('/')
+            .filter(|(_, file)| file.ends_with(".log"))
+        {
+            self.follow_opening(log, file, action);
+        }
         if !matches!(action, DiskAction::Other(_)) {
             self.tell_late_cleaner(path);
+        }
+    }
+
+    /// Follows what a start does with the segment `file` of a `log` that may have torn files.
+    fn follow_opening(&mut self, log: &str, file: &str, action: &DiskAction) {
+        let node = &*self.event().node;
+        let key = (node.to_owned(), log.to_owned());
+        if !self.memory.torn.contains(&key) {
+            return;
+        }
+
+        let mut replicas = self.partitions.on(node);
+        let is_opening = replicas.any(|(id, replica)| id.name == log && !replica.is_open);
+        drop(replicas);
+        let is_removal = matches!(action, DiskAction::Remove | DiskAction::Rename(_));
+
+        if is_opening && is_removal {
+            let sentence = format!(
+                "While it opens {log}, {node} removes the segment {file}. It has read no segment to rebuild the files that were not synced."
+            );
+            self.draft("removal", TURN, sentence)
+                .about_partition(log)
+                .step(format!("removes a segment of {log} unread"));
+        }
+        if !is_opening || is_removal || *action == DiskAction::Other(DiskOp::Read) {
+            self.memory.torn.remove(&key);
+        }
+    }
+
+    /// The journal gets a header with which a replay begins at the group `oldest`.
+    fn tell_freed_journal(&mut self, disk: &str, oldest: u64) {
+        let node = &*self.event().node;
+        let mut endangered = Vec::new();
+        for (id, replica) in self.partitions.on(node) {
+            let freed = replica.in_journal.range(..oldest).next_back();
+            let records = freed
+                .map(|(_, end)| replica.within(replica.segment_synced..*end))
+                .unwrap_or_default();
+            if replica.disk == disk
+                && !records.is_empty()
+                && !self.partitions.deleted.contains(&id.topic_id)
+            {
+                endangered.push((id.clone(), records));
+            }
+        }
+
+        for (id, records) in endangered {
+            let what = names(&records);
+            let sentence = format!(
+                "{node} frees the part of its journal that has {what} of {}.",
+                self.partitions.title(&id)
+            );
+            let unsynced = surprise(
+                "Only the journal was synced, and the segment is not.".to_owned(),
+                "the segment is not synced",
+            );
+            let draft = self
+                .draft("journal", TURN, sentence)
+                .of_log(&id)
+                .at(span(&records));
+            draft
+                .step(format!("frees {what} in the journal"))
+                .surprise(unsynced);
         }
     }
 
@@ -126,9 +203,12 @@ impl Narrator<'_> {
         }
 
         for (log, files) in by_log {
+            self.memory
+                .torn
+                .insert((machine.to_owned(), log.to_owned()));
             let files = list(files.iter().rev().take(FILES_MAX));
             let sentence = format!(
-                "{machine} had not synced {files} of {log}, so the power loss may have torn them."
+                "{machine} had not synced {files} of {log}, so the power loss may have torn them. A start must check such files, and can rebuild them from the segments."
             );
             self.draft("unsynced files", ASIDE, sentence)
                 .about_partition(log)

@@ -33,6 +33,8 @@ pub(super) struct Draft {
     pub weight: f64,
     pub is_surprise: bool,
     pub sentence: String,
+    /// Further sentences that say how long it took, or how often it happened.
+    pub timing: Vec<String>,
     pub rows: Vec<Row>,
     /// None if it concerns everything, as a fault does.
     pub subjects: Vec<Subject>,

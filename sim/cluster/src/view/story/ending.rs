@@ -1,13 +1,16 @@
 //! The end of a story: what never came to an end, and the failure.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
 use milena_wire::ApiKey;
-use milena_world::Failure;
+use milena_world::{EVENTS_MAX, Failure};
 
 use super::draft::{ASIDE, HINT, SURPRISE, TURN};
 use super::line::Shape;
 use super::narrator::Narrator;
 use super::requests::{LONG_WAIT_NS, subject_of};
-use super::words::seconds;
+use super::words::{list, seconds};
 use crate::facts::{LogId, Subject};
 use crate::view::brief::brief;
 use crate::view::connections::Exchange;
@@ -17,6 +20,19 @@ use crate::view::explain::promise_of;
 const OFTEN: u32 = 5;
 /// A follower or a client that has got nowhere for this long is stuck.
 const STUCK_NS: u64 = 3 * LONG_WAIT_NS;
+/// The requests that leave something behind in a cluster.
+const HISTORY: [ApiKey; 8] = [
+    ApiKey::CreateTopics,
+    ApiKey::DeleteTopics,
+    ApiKey::Produce,
+    ApiKey::InitProducerId,
+    ApiKey::EndTxn,
+    ApiKey::JoinGroup,
+    ApiKey::OffsetCommit,
+    ApiKey::ShareAcknowledge,
+];
+/// With this many requests of one kind, a story gives their numbers.
+const LONG_HISTORY: usize = 100;
 /// The most characters of the message of a panic.
 const MESSAGE_CHARS_MAX: usize = 160;
 
@@ -24,6 +40,14 @@ impl Narrator<'_> {
     pub(super) fn tell_ending(&mut self, exchanges: &[Exchange], failure: Option<&Failure>) {
         self.count_repetitions();
         let Some(failure) = failure else { return };
+
+        // What seems unfinished at the end of a full list may have gone on well.
+        if self.recording.events.len() >= EVENTS_MAX {
+            let label = "The recording ends here, because it is full. The run goes on";
+            self.draft("failure", SURPRISE, format!("{label}."))
+                .row(Shape::Decision, label);
+            return self.tell_failure(failure);
+        }
 
         let end = self.now;
         for exchange in exchanges {
@@ -34,6 +58,7 @@ impl Narrator<'_> {
         for id in Vec::from_iter(self.partitions.all.keys().cloned()) {
             self.tell_stuck_partition(&id);
         }
+        self.tell_totals(exchanges);
         self.tell_failure(failure);
     }
 
@@ -49,12 +74,13 @@ impl Narrator<'_> {
                 draft.kind,
                 "refusal" | "warning" | "error" | "asks for isr" | "held back"
             );
-            let is_lasting = is_complaint && draft.times >= OFTEN && span_ns > LONG_WAIT_NS;
+            let is_frequent = draft.times >= OFTEN && span_ns / u64::from(draft.times) < STUCK_NS;
+            let is_lasting = is_complaint && is_frequent && span_ns > LONG_WAIT_NS;
             let is_after_repair = repair.is_none_or(|repair| draft.event > repair);
             let outlasts_faults =
                 is_after_repair && span_ns > STUCK_NS && end_ns - last_ns < STUCK_NS;
 
-            if is_lasting && outlasts_faults {
+            if is_lasting && outlasts_faults && !self.memory.has_lasting_fault {
                 draft.weight = SURPRISE;
                 draft.is_surprise = true;
             } else if is_lasting {
@@ -65,7 +91,7 @@ impl Narrator<'_> {
             }
 
             if span_ns > 0 {
-                draft.add(&format!(
+                draft.timing.push(format!(
                     "This happens {} times, until {}.",
                     draft.times,
                     seconds(last_ns)
@@ -121,7 +147,7 @@ impl Narrator<'_> {
         }
 
         let title = self.partitions.title(id);
-        let is_calm = self.memory.away.is_empty()
+        let is_calm = self.memory.away.is_disjoint(&self.memory.served)
             && self.event().at_ns - self.memory.calm_since_ns > STUCK_NS;
         let Some(leader) = partition.leader else {
             if is_calm {
@@ -147,12 +173,10 @@ impl Narrator<'_> {
                 .replicas
                 .get(&follower)
                 .is_some_and(|replica| replica.offsets.end == own.offsets.end);
-            if is_calm && has_all && !partition.isr.contains(member) {
-                problems.push(format!(
-                    "{follower} has all records, but is not in the ISR."
-                ));
-            }
-            problems.extend(self.silence(id, &follower));
+            let is_left_out = is_calm && has_all && !partition.isr.contains(member);
+            let left_out = is_left_out
+                .then(|| format!("{follower} fetches and lacks nothing, but is not in the ISR."));
+            problems.extend(self.silence(id, &follower).or(left_out));
         }
         if problems.is_empty() {
             return;
@@ -170,6 +194,32 @@ impl Narrator<'_> {
         draft
             .row(Shape::Decision, format!("A follower of {title} is stuck"))
             .is_surprise = true;
+    }
+
+    /// In a long history no single request matters, but their numbers do.
+    fn tell_totals(&mut self, exchanges: &[Exchange]) {
+        let mut counts: BTreeMap<ApiKey, usize> = BTreeMap::new();
+        for exchange in exchanges {
+            if HISTORY.contains(&exchange.api)
+                && !self.memory.served.contains(self.client_of(exchange))
+            {
+                *counts.entry(exchange.api).or_default() += 1;
+            }
+        }
+        if counts.values().all(|count| *count < LONG_HISTORY) {
+            return;
+        }
+
+        let mut counts = Vec::from_iter(counts);
+        counts.sort_by_key(|(_, count)| Reverse(*count));
+        let totals = list(
+            counts
+                .iter()
+                .map(|(api, count)| format!("{count} {}", api.name())),
+        );
+        let sentence = format!("Up to here, clients have sent these requests: {totals}.");
+        self.draft("totals", TURN, sentence)
+            .row(Shape::Decision, format!("In all: {totals}"));
     }
 
     fn tell_failure(&mut self, failure: &Failure) {

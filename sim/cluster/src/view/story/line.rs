@@ -18,6 +18,8 @@ pub struct Line {
     pub topic_id: Option<String>,
     /// One or two whole sentences.
     pub sentence: String,
+    /// The same without the sentences that say how long it took, or how often it happened.
+    pub timeless: String,
     /// The same in a drawing. A request and its reply are two rows.
     pub rows: Vec<Row>,
     /// Whether it tells of a loss, a duplicate or anything else that a user would not expect.

@@ -120,17 +120,18 @@ impl Narrator<'_> {
             }
 
             // Tombstones of one key are all alike.
-            let is_same = |other: &&Record| {
-                other.content == record.content && record.kind != RecordKind::Tombstone
-            };
-            let earlier = replica.records.values().rfind(is_same);
+            if record.kind == RecordKind::Tombstone {
+                continue;
+            }
+
+            let earlier = partition.copy_in(replica, record);
             if let Some(other) = earlier.filter(|other| !replica.has_aborted(other)) {
                 let sentence = format!(
                     "The log already has {} at offset {}.",
                     name(other),
                     other.offset
                 );
-                return surprise(sentence, "a duplicate");
+                return surprise(sentence, format!("it is at offset {} too", other.offset));
             }
 
             let is_later = |other: &&Record| match (sent(record), sent(other)) {
@@ -171,16 +172,11 @@ impl Narrator<'_> {
         let verb = if commits { "commits" } else { "aborts" };
         let effect = match ended.is_empty() {
             true => "no open transaction".to_owned(),
-            false => format!(
-                "{} of producer epoch {}",
-                names(&ended),
-                ended[0].producer_epoch
-            ),
+            false => names(&ended),
         };
         let sentence = format!(
-            "{node} appends {} of producer epoch {} at offset {} of {}, which {verb} {effect}.",
+            "{node} appends {} at offset {} of {}, which {verb} {effect}.",
             marker.name,
-            marker.producer_epoch,
             marker.offset,
             self.partitions.title(&log.id)
         );
@@ -194,8 +190,8 @@ impl Narrator<'_> {
         let surprise = match (stale, reader) {
             (Some(record), _) => {
                 let sentence = format!(
-                    "These records are of the later producer epoch {}.",
-                    record.producer_epoch
+                    "But the marker is of producer epoch {}, and they are of the later epoch {}.",
+                    marker.producer_epoch, record.producer_epoch
                 );
                 surprise(sentence, "the marker is older than they are")
             }
@@ -245,7 +241,7 @@ impl Narrator<'_> {
             };
             (
                 format!("{node} opens {title}, and finds {content}."),
-                format!("opens {title} with the end {end}"),
+                format!("opens {title}"),
             )
         } else if end < replica.offsets.end {
             let is_told = self
@@ -270,7 +266,13 @@ impl Narrator<'_> {
             return;
         };
 
-        let weight = if gone.is_empty() { DETAIL } else { TURN };
+        // The controllers find the place at which two logs diverge by these epochs alone.
+        let is_of_quorum = Subject::stored_in(&log.id.name) == Some(Subject::Quorum);
+        let weight = match gone.is_empty() {
+            true if is_of_quorum => ASIDE,
+            true => DETAIL,
+            false => TURN,
+        };
         let draft = self
             .draft("rebuilt", weight, sentence)
             .of_log(&log.id)
@@ -279,13 +281,21 @@ impl Narrator<'_> {
             draft.at(span(&gone));
             if loss.is_none() {
                 draft.add(&format!(
-                    "{} {} gone.",
+                    "{} at {}, of leader epoch {}, {} gone.",
                     capital(&names(&gone)),
+                    offsets(&span(&gone)),
+                    gone[0].epoch,
                     agree(gone.len(), "is", "are")
                 ));
             }
         }
         draft.surprise(loss).surprise(epochs);
+        if is_of_quorum {
+            draft.add(&format!(
+                "The log has these leader epochs: {}.",
+                known_epochs(log)
+            ));
+        }
         if was_in_journal {
             draft.add("The journal had synced them, and their segment had not. The start has not brought them back from the journal.");
         }
@@ -377,14 +387,18 @@ fn surprise_of_epochs(replica: &Replica, log: &LogFact) -> Option<Surprise> {
         .iter()
         .find(|record| epoch_at(record.offset) != Some(record.epoch))?;
 
-    let known = list(
-        log.epochs
-            .iter()
-            .map(|(epoch, first)| format!("{epoch} from offset {first}")),
-    );
+    let known = known_epochs(log);
     let sentence = format!(
         "Offset {} was written in leader epoch {}, but the epochs that the log knows are: {known}.",
         record.offset, record.epoch
     );
     surprise(sentence, "its leader epochs are wrong")
+}
+
+fn known_epochs(log: &LogFact) -> String {
+    list(
+        log.epochs
+            .iter()
+            .map(|(epoch, first)| format!("{epoch} from offset {first}")),
+    )
 }

@@ -2,16 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use milena_world::{Closing, LinkState, WorldFact};
+use milena_world::{Closing, FACT, LinkState, WorldFact};
 
 use super::draft::{ASIDE, Draft, FAULT, HINT, SURPRISE, TURN};
 use super::line::Shape;
 use super::narrator::{Link, Narrator};
-use super::words::{capital, list, names};
+use super::words::{agree, beginning, capital, list, names};
 use crate::facts::{ClusterFact, Level, Subject};
 use crate::fault::FAMILIES;
 use crate::view::brief::brief;
 
+/// The kinds of faults that the repair does not end.
+const LASTING: [&str; 2] = ["lasting", "outcast"];
 /// The most characters of a message that is quoted.
 const QUOTE_CHARS_MAX: usize = 330;
 
@@ -27,7 +29,10 @@ impl Narrator<'_> {
                 self.fault("kill", format!("{machine} is killed"));
             }
             WorldFact::PowerLost => self.tell_power_loss(machine),
+            WorldFact::Paused if self.begins_skip() => self.memory.is_skipping = true,
+            WorldFact::Resumed if self.memory.is_skipping => {}
             WorldFact::Paused => {
+                self.memory.is_skipping = false;
                 self.memory.away.insert(machine.to_owned());
                 self.fault("pause", format!("{machine} freezes"));
             }
@@ -58,13 +63,7 @@ impl Narrator<'_> {
                     .entry(end.connection)
                     .or_insert_with(|| machine.to_owned());
             }
-            WorldFact::Closed(end, Closing::Fault) => {
-                let server = self.memory.servers.get(&end.connection);
-                let to = server
-                    .map(|server| format!(" to {server}"))
-                    .unwrap_or_default();
-                self.fault_once("reset", format!("A connection of {machine}{to} is reset"));
-            }
+            WorldFact::Closed(end, Closing::Fault) => self.tell_reset(machine, end.connection),
             WorldFact::Marked(mark) => {
                 let machine = self.recording.machine_of(event);
                 self.quote("mark", HINT, format!("On {machine}, {mark}."), mark);
@@ -96,9 +95,14 @@ impl Narrator<'_> {
                     || self.memory.fault.is_some();
                 self.memory.repair = Some(self.now);
                 if has_faults {
-                    let sentence = "All faults end.".to_owned();
+                    let label = if self.memory.has_lasting_fault {
+                        "The faults end, but for one that lasts"
+                    } else {
+                        "All faults end"
+                    };
+                    let sentence = format!("{label}.");
                     self.draft("all faults end", TURN, sentence)
-                        .row(Shape::Decision, "All faults end");
+                        .row(Shape::Decision, label);
                 }
             }
             ClusterFact::Serves { name, .. } => {
@@ -166,6 +170,13 @@ impl Narrator<'_> {
         }
     }
 
+    /// Whether the current pause is one of those with which the driver lets time pass.
+    fn begins_skip(&self) -> bool {
+        let earlier = self.recording.events[..self.now].iter().rev();
+        let mut others = earlier.filter(|event| !matches!(event.kind, "pause" | FACT));
+        others.next().is_some_and(|event| event.kind == "skip")
+    }
+
     fn is_at_repair(&self) -> bool {
         let repair = self.memory.repair;
         repair.is_some_and(|repair| self.time_at(repair) == self.event().at_ns)
@@ -180,12 +191,19 @@ impl Narrator<'_> {
     }
 
     fn tell_planned_fault(&mut self, kind: &str, arguments: &str) {
+        self.memory.has_lasting_fault |= LASTING.contains(&kind);
+
         let mut families = FAMILIES.iter();
         let family = families.find(|family| family.kinds.iter().any(|known| known.name == kind));
-        let what = family.map_or("a fault", |family| family.what);
+        // The words of a family with several kinds fit only the kind that has its name.
+        let family = family.filter(|family| family.name == kind || family.kinds.len() == 1);
+        let what = family
+            .map(|family| format!(": {}", family.what))
+            .unwrap_or_default();
+        let line = format!("{kind} {arguments}");
 
         self.memory.fault = Some(self.drafts.len());
-        let sentence = format!("The fault `{kind} {arguments}` begins: {what}.");
+        let sentence = format!("The fault `{}` begins{what}.", line.trim_end());
         self.draft("planned fault", TURN, sentence)
             .row(Shape::Fault, format!("The fault `{kind}` begins"));
     }
@@ -216,7 +234,10 @@ impl Narrator<'_> {
         };
 
         self.memory.ended_itself.insert(name.to_owned());
-        let sentence = format!("{name} ends itself: “{}”.", brief(reason, QUOTE_CHARS_MAX));
+        let sentence = format!(
+            "{name} ends itself: “{}”.",
+            beginning(reason, QUOTE_CHARS_MAX)
+        );
         if let Some(draft) = self.draft_once("end", SURPRISE, sentence) {
             draft
                 .row(Shape::Step(name.to_owned()), "ends itself")
@@ -244,6 +265,27 @@ impl Narrator<'_> {
             draft.add(&format!("It has not synced {}.", unsynced.join(", nor ")));
         }
         self.tell_unsynced_files(machine);
+    }
+
+    /// All connections that are reset at one moment share a sentence.
+    fn tell_reset(&mut self, client: &str, connection: u64) {
+        let mut machines = BTreeSet::from([client.to_owned()]);
+        machines.extend(self.memory.servers.get(&connection).cloned());
+
+        if let Some((draft, earlier)) = self.memory.reset.take()
+            && self.time_at(self.drafts[draft].event) == self.event().at_ns
+        {
+            self.drafts[draft].weight = 0.0;
+            machines.extend(earlier);
+        }
+
+        let draft = self.drafts.len();
+        let place = agree(machines.len(), "of", "between");
+        self.fault(
+            "reset",
+            format!("Connections {place} {} are reset", list(&machines)),
+        );
+        self.memory.reset = Some((draft, machines));
     }
 
     /// All links that change alike at one moment share a sentence.
@@ -341,10 +383,12 @@ fn describe_links(links: &BTreeSet<Link>, state: LinkState) -> String {
     let place = match centre {
         Some(centre) => {
             let others = list(machines.iter().filter(|machine| *machine != centre));
-            if state == LinkState::Blocked {
-                return format!("{centre} is cut off from {others}");
+            match state {
+                LinkState::Blocked => return format!("{centre} is cut off from {others}"),
+                LinkState::Sound => return format!("{centre} reaches {others} again"),
+                _ => {}
             }
-            format!("between {centre} and {others}")
+            format!("on the links of {centre} with {others}")
         }
         None if links.len() > 3 => format!("among {}", list(&machines)),
         None => list(

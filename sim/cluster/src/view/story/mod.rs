@@ -37,6 +37,7 @@ use milena_world::{Event, Failure};
 pub use line::{Line, ReplicaState, Row, Shape};
 
 use super::recording::Recording;
+use draft::Draft;
 use focus::Focus;
 use narrator::Narrator;
 use partitions::Partitions;
@@ -85,8 +86,20 @@ impl Story {
         let recording = Recording::of(events);
         let drafts = Narrator::new(&recording).tell_all(failure);
         let focus = Focus::of(&recording, &drafts);
-        let chosen = choose::choose(&drafts, &focus, scope);
+        Story::tell(&recording, choose::choose(&drafts, &focus, scope))
+    }
 
+    /// A line for each fault of the run, however many there are.
+    pub fn faults(events: &[Event]) -> Story {
+        let recording = Recording::of(events);
+        let mut drafts = Narrator::new(&recording).tell_all(None);
+        drafts.retain(|draft| {
+            draft.weight > 0.0 && draft.rows.iter().any(|row| row.shape == Shape::Fault)
+        });
+        Story::tell(&recording, drafts)
+    }
+
+    fn tell(recording: &Recording, chosen: Vec<Draft>) -> Story {
         // The replicas of a line are those of its partition, or else of the last one before it.
         let mut shown = chosen.iter().find_map(|draft| draft.log.clone());
         let mut partitions = Partitions::default();
@@ -99,14 +112,17 @@ impl Story {
             }
             shown = draft.log.clone().or(shown);
 
-            let event = &events[draft.event];
+            let event = &recording.events[draft.event];
             lines.push(Line {
                 event: draft.event,
                 step: event.step,
                 at_ns: event.at_ns,
                 task: recording.task_of(event).map(str::to_owned),
                 topic_id: draft.log.map(|log| log.topic_id),
-                sentence: draft.sentence,
+                sentence: [vec![draft.sentence.clone()], draft.timing]
+                    .concat()
+                    .join(" "),
+                timeless: draft.sentence,
                 rows: draft.rows,
                 is_surprise: draft.is_surprise,
                 replicas: shown

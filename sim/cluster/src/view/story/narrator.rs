@@ -35,6 +35,8 @@ pub(super) type Link = (String, String);
 pub(super) struct Memory {
     /// The event at which all faults have ended.
     pub repair: Option<usize>,
+    /// Whether the plan has a fault that goes on after the repair.
+    pub has_lasting_fault: bool,
     /// The draft of the last fault of the plan, which says less than the draft of its effect.
     pub fault: Option<usize>,
     /// The machines that have started, and those that have served.
@@ -44,7 +46,7 @@ pub(super) struct Memory {
     pub calm_since_ns: u64,
     /// How often any machine has started again.
     pub restarts: u32,
-    /// The nodes that do not serve now.
+    /// The nodes that do not serve now, and the machines of clients that were struck.
     pub away: BTreeSet<String>,
     /// The machines whose last process has ended by itself.
     pub ended_itself: BTreeSet<String>,
@@ -55,8 +57,14 @@ pub(super) struct Memory {
     pub links: BTreeMap<Link, LinkState>,
     /// The draft of the last change of links, with the links that have changed with it.
     pub changed_links: Option<(usize, LinkState, BTreeSet<Link>)>,
+    /// The draft of the last reset of connections, with their machines.
+    pub reset: Option<(usize, BTreeSet<String>)>,
+    /// Whether all processes are paused, only to let time pass.
+    pub is_skipping: bool,
     /// The files with unsynced writes by machine, disk and path, and the event that renamed each.
     pub unsynced_files: BTreeMap<(String, String, String), Option<usize>>,
+    /// The logs of each machine whose other files a power loss may have torn, until a start reads them.
+    pub torn: BTreeSet<(String, String)>,
     /// The settings with which each topic was created.
     pub new_settings: BTreeMap<String, Vec<String>>,
     /// The log that each task cleans.
@@ -65,6 +73,8 @@ pub(super) struct Memory {
     pub retaining: BTreeSet<u64>,
     /// For each follower of a log: the end that it has last reported, and at which event.
     pub fetched: BTreeMap<(LogId, String), (i64, usize)>,
+    /// The arrival of the last fetch of topics from one node at another.
+    pub last_fetches: BTreeMap<Link, usize>,
     /// The followers that were told that their log diverges from the leader's, and have not truncated it yet.
     pub diverged: BTreeSet<(LogId, String)>,
     /// The client that has first sent each content to a log, and at which event.
@@ -194,6 +204,7 @@ impl<'r> Narrator<'r> {
             weight,
             is_surprise: false,
             sentence,
+            timing: Vec::new(),
             rows: Vec::new(),
             subjects: Vec::new(),
             log: None,

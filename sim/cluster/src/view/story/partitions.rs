@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use milena_log::journal::JOURNAL;
+use milena_log::journal::format::GroupHead;
 use milena_types::Uuid;
 use milena_types::internal_topics::CLUSTER_METADATA;
 use milena_world::{Data, DiskAction, DiskChange, DiskOp, Event, WorldFact};
@@ -46,6 +47,8 @@ pub(super) struct Partition {
     pub elr: Vec<i32>,
     /// All that any leader has appended, by leader epoch and offset.
     pub written: BTreeMap<(i32, i64), Record>,
+    /// The offsets at which any leader has appended each content.
+    pub offsets_of: BTreeMap<u64, BTreeSet<i64>>,
     /// The records that a producer was told to be stored, by offset and content.
     pub acknowledged: BTreeMap<(i64, u64), Record>,
     /// A consumer that got each record, by offset and content.
@@ -67,6 +70,8 @@ pub(super) struct Replica {
     pub segment_synced: i64,
     /// The end of what was written to the journal.
     journaled: i64,
+    /// For each group of the journal that has its records: their end, by the number of the group.
+    pub in_journal: BTreeMap<u64, i64>,
     /// Whether a sync has failed since the log was opened.
     pub has_failed_sync: bool,
     /// When its last sync has ended.
@@ -243,12 +248,14 @@ impl Partitions {
         let node = &*event.node;
         match (action, &event.data) {
             (DiskAction::Write(_), Data::Bytes(bytes)) if path == JOURNAL => {
+                let group = GroupHead::peek(bytes).map_or(0, |head| head.sequence);
                 for entry in entries_at(bytes).unwrap_or_default() {
                     let named = self.all.iter_mut().filter(|(id, _)| id.name == entry.dir);
                     for replica in
                         named.filter_map(|(_, partition)| partition.replicas.get_mut(node))
                     {
                         replica.journaled = entry.place.end.get().min(replica.offsets.end);
+                        replica.in_journal.insert(group, replica.journaled);
                     }
                 }
             }
@@ -311,6 +318,13 @@ impl Partition {
             .contains_key(&(record.offset, record.content))
     }
 
+    /// The last record of `replica` that has the key and the value of `record`.
+    pub fn copy_in<'r>(&self, replica: &'r Replica, record: &Record) -> Option<&'r Record> {
+        let offsets = self.offsets_of.get(&record.content)?.iter().rev();
+        let mut held = offsets.filter_map(|offset| replica.records.get(offset));
+        held.find(|held| held.content == record.content)
+    }
+
     /// The records of any leader at `offsets` of `log`, which knows the epoch of each offset.
     pub fn written_at(&self, log: &LogFact, offsets: Range<i64>) -> Vec<Record> {
         let mut records = Vec::new();
@@ -347,6 +361,9 @@ impl Partition {
             .synced
             .clamp(log.offsets.start.min(log.offsets.end), log.offsets.end);
         replica.journaled = replica.journaled.min(log.offsets.end);
+        replica
+            .in_journal
+            .retain(|_, end| (replica.segment_synced + 1..=log.offsets.end).contains(end));
         replica.segment_synced = replica.segment_synced.min(log.offsets.end);
         replica.high_watermark = replica.high_watermark.min(log.offsets.end);
 
@@ -357,6 +374,7 @@ impl Partition {
             } else {
                 log.offsets.end
             };
+            replica.in_journal.clear();
             replica.is_open = true;
             replica.disk.clone_from(&log.disk);
             replica.has_failed_sync = false;
@@ -365,6 +383,10 @@ impl Partition {
         match &log.step {
             LogStep::Appends(records) => {
                 for record in records {
+                    self.offsets_of
+                        .entry(record.content)
+                        .or_default()
+                        .insert(record.offset);
                     self.written
                         .insert((record.epoch, record.offset), record.clone());
                 }

@@ -4,11 +4,11 @@ use milena_types::internal_topics::CLUSTER_METADATA;
 use milena_types::{ErrorCode, Uuid};
 use milena_wire::Records;
 use milena_wire::messages::delete_records_request::DeleteRecordsRequest;
-use milena_wire::messages::fetch_request::FetchRequest;
+use milena_wire::messages::fetch_request::{FetchRequest, FetchTopic};
 use milena_wire::messages::fetch_response::PartitionData;
 use milena_wire::messages::list_offsets_request::ListOffsetsRequest;
 
-use super::draft::{ASIDE, DETAIL, HINT, ROUTINE, Surprise, TURN, surprise};
+use super::draft::{ASIDE, HINT, ROUTINE, Surprise, TURN, surprise};
 use super::narrator::Narrator;
 use super::words::{list, name, names, offsets, span};
 use crate::facts::{LogId, Record, RecordKind, Subject, records_in};
@@ -31,6 +31,20 @@ struct Read<'a> {
 }
 
 impl Narrator<'_> {
+    pub(super) fn note_fetch(&mut self, exchange: &Exchange) -> Option<()> {
+        let request: FetchRequest = exchange.asked()?;
+        let is_of_quorum =
+            |topic: &FetchTopic| topic.topic == CLUSTER_METADATA || topic.topic_id == Uuid::ONE;
+        if !request.topics.iter().any(is_of_quorum) {
+            let link = (
+                self.client_of(exchange).to_owned(),
+                self.event().node.to_string(),
+            );
+            self.memory.last_fetches.insert(link, self.now);
+        }
+        Some(())
+    }
+
     /// `None` if the reply has an error that concerns no known partition.
     pub(super) fn tell_fetch(&mut self, exchange: &Exchange) -> Option<()> {
         let (request, response) = exchange.answered::<FetchRequest>()?;
@@ -89,7 +103,7 @@ impl Narrator<'_> {
 
         let title = self.partitions.title(&read.id);
         let sentence = format!(
-            "{node} tells {follower} that their logs of {title} agree at most below offset {end}."
+            "{node} tells {follower} that their copies of {title} agree at most below offset {end}."
         );
         let needless = self.needless_divergence(read, data);
         if let Some(draft) = self.draft_once("divergence", ROUTINE, sentence) {
@@ -267,7 +281,11 @@ impl Narrator<'_> {
             );
         }
         if !read.is_committed_only {
-            return None;
+            let aborted = records.iter().find(|record| own.has_aborted(record))?;
+            return surprise(
+                format!("The transaction of {} was aborted.", name(aborted)),
+                "it was aborted",
+            );
         }
 
         let is_listed = |record: &Record| {
@@ -322,7 +340,7 @@ impl Narrator<'_> {
 
                 let draft = self.draft(
                     "offsets",
-                    DETAIL,
+                    ASIDE,
                     format!("{node} tells {client} that {answer}."),
                 );
                 draft.of_log(&id).at(offset - 1..offset + 1);

@@ -9,6 +9,9 @@ use super::requests::LONG_WAIT_NS;
 use super::words::{name, names, offsets, seconds};
 use crate::facts::{LogId, ReplicaStep};
 
+/// The most records of a follower that are compared with those of its leader at each fetch.
+const COMPARED_MAX: usize = 32;
+
 impl Narrator<'_> {
     pub(super) fn tell_replica(&mut self, id: &LogId, step: &ReplicaStep) {
         match step {
@@ -149,7 +152,7 @@ impl Narrator<'_> {
         draft.step(format!("high watermark {offset}"));
     }
 
-    /// Says since when `follower` has not fetched the records that it lacks, if no fault keeps it from that.
+    /// Says since when `follower` has not fetched, if it needs to and no fault keeps it from that.
     pub(super) fn silence(&self, id: &LogId, follower: &str) -> Option<String> {
         let partition = self.partitions.all.get(id)?;
         let leader = self.node(partition.leader?);
@@ -158,26 +161,40 @@ impl Narrator<'_> {
             .get(follower)
             .map_or(0, |replica| replica.offsets.end);
         let lags = end < partition.replicas.get(&leader)?.offsets.end;
+        let is_in_sync = partition
+            .isr
+            .iter()
+            .any(|member| self.node(*member) == follower);
 
-        let (_, fetch) = self
+        // A fetch session leaves an idle partition out, so only the wire shows that a follower is there.
+        let fetch = self
             .memory
-            .fetched
-            .get(&(id.clone(), follower.to_owned()))?;
-        let fetched_ns = self.time_at(*fetch);
-        let is_silent =
-            self.event().at_ns - fetched_ns.max(self.memory.calm_since_ns) > LONG_WAIT_NS;
+            .last_fetches
+            .get(&(follower.to_owned(), leader.clone()));
+        let fetched_ns = fetch.map_or(0, |fetch| self.time_at(*fetch));
+        let served = self.memory.fetched.get(&(id.clone(), follower.to_owned()));
+        let served_ns = served.map_or(0, |(_, fetch)| self.time_at(*fetch));
+        let is_long_ago =
+            |at_ns: u64| self.event().at_ns - at_ns.max(self.memory.calm_since_ns) > LONG_WAIT_NS;
 
         let is_sound = |from: &str, to: &str| {
             let link = self.memory.links.get(&(from.to_owned(), to.to_owned()));
             !self.memory.away.contains(from) && link.is_none_or(|link| *link == LinkState::Sound)
         };
-        let can_fetch = is_sound(follower, &leader) && is_sound(&leader, follower);
+        if !is_sound(follower, &leader) || !is_sound(&leader, follower) {
+            return None;
+        }
 
-        (lags && is_silent && can_fetch).then(|| {
-            format!(
-                "{follower} has sent no fetch that {leader} could serve since {}, although both run and their link works. Its log ends at offset {end}.",
-                seconds(fetched_ns)
-            )
+        if (lags || !is_in_sync) && is_long_ago(fetched_ns) {
+            let since = fetch.map_or("at all".to_owned(), |_| {
+                format!("since {}", seconds(fetched_ns))
+            });
+            return Some(format!(
+                "{follower} has sent {leader} no fetch {since}, although both run and their link works."
+            ));
+        }
+        (lags && is_long_ago(served_ns)).then(|| {
+            format!("{follower} goes on fetching from {leader}, but has got nowhere with this partition since {}.", seconds(served_ns))
         })
     }
 
@@ -223,18 +240,22 @@ impl Narrator<'_> {
 
 /// The first offset below `end` at which a follower has another record than its leader.
 fn divergence(leader: &str, own: &Replica, follower: &Replica, end: i64) -> Option<Surprise> {
-    follower.records.range(..end).find_map(|(offset, record)| {
-        let wanted = own
-            .records
-            .get(offset)
-            .filter(|own| own.epoch != record.epoch)?;
-        let sentence = format!(
-            "But it has {} of epoch {} at offset {offset}, where {leader} has {} of epoch {}.",
-            name(record),
-            record.epoch,
-            name(wanted),
-            wanted.epoch
-        );
-        surprise(sentence, "its log differs")
-    })
+    let last = follower.records.range(..end).rev().take(COMPARED_MAX);
+    Vec::from_iter(last)
+        .into_iter()
+        .rev()
+        .find_map(|(offset, record)| {
+            let wanted = own
+                .records
+                .get(offset)
+                .filter(|own| own.epoch != record.epoch)?;
+            let sentence = format!(
+                "But it has {} of epoch {} at offset {offset}, where {leader} has {} of epoch {}.",
+                name(record),
+                record.epoch,
+                name(wanted),
+                wanted.epoch
+            );
+            surprise(sentence, "its log differs")
+        })
 }

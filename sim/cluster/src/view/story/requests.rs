@@ -14,9 +14,11 @@ pub(super) const LONG_WAIT_NS: u64 = 2_000_000_000;
 
 impl<'r> Narrator<'r> {
     pub(super) fn tell_request(&mut self, exchange: &Exchange) {
-        if exchange.api == ApiKey::Produce {
-            self.tell_produce(exchange);
-        }
+        match exchange.api {
+            ApiKey::Produce => self.tell_produce(exchange),
+            ApiKey::Fetch => self.note_fetch(exchange),
+            _ => None,
+        };
     }
 
     pub(super) fn tell_reply(&mut self, exchange: &Exchange) {
@@ -44,7 +46,9 @@ impl<'r> Narrator<'r> {
         if wait > LONG_WAIT_NS && !is_fetch {
             for draft in &mut self.drafts[drafts_before..] {
                 draft.weight = draft.weight.max(TURN);
-                draft.add(&format!("The answer has taken {}.", seconds(wait)));
+                draft
+                    .timing
+                    .push(format!("The answer has taken {}.", seconds(wait)));
             }
         }
     }

@@ -30,7 +30,7 @@ pub(super) fn count(number: usize, noun: &str) -> String {
 
 /// `offset 4`, or `offsets 4 to 7` with both ends.
 pub(super) fn offsets(range: &Range<i64>) -> String {
-    match range.end - range.start {
+    match range.end.saturating_sub(range.start) {
         ..=1 => format!("offset {}", range.start),
         2 => format!("offsets {} and {}", range.start, range.start + 1),
         _ => format!("offsets {} to {}", range.start, range.end - 1),
@@ -68,6 +68,21 @@ pub(super) fn names(records: &[Record]) -> String {
         }
         _ => list(records.iter().map(name)),
     }
+}
+
+/// The first words of `text`, in at most about `chars_max` characters.
+pub(super) fn beginning(text: &str, chars_max: usize) -> String {
+    let mut words = Vec::new();
+    let mut length = 0;
+    for word in text.split_whitespace() {
+        length += word.chars().count() + 1;
+        if length > chars_max {
+            words.push("…");
+            break;
+        }
+        words.push(word);
+    }
+    words.join(" ")
 }
 
 /// `1.204 s`.

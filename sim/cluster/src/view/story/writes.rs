@@ -8,7 +8,7 @@ use super::draft::{DETAIL, ROUTINE, Surprise, TURN, surprise};
 use super::narrator::Narrator;
 use super::requests::LONG_WAIT_NS;
 use super::words::{agree, list, name, names, offsets, seconds, span};
-use crate::facts::{LogId, Record, Subject, records_in};
+use crate::facts::{LogId, Record, RecordKind, Subject, records_in};
 use crate::view::connections::Exchange;
 
 /// The value of `acks` that waits for all replicas in sync.
@@ -49,7 +49,11 @@ impl Narrator<'_> {
 
         for (id, records) in self.batches_of(request) {
             let mut is_retry = false;
-            for record in &records {
+            // Tombstones of one key are all alike, so a further one is no retry.
+            for record in records
+                .iter()
+                .filter(|record| record.kind != RecordKind::Tombstone)
+            {
                 let first = self.memory.first_sent.entry((id.clone(), record.content));
                 let (sender, at) = first.or_insert((client.to_owned(), sent));
                 is_retry |= sender == client && *at != sent;
@@ -65,9 +69,6 @@ impl Narrator<'_> {
             );
 
             let delay = self.event().at_ns - self.time_at(sent);
-            if delay > LONG_WAIT_NS {
-                sentence += &format!(" The request was on its way for {}.", seconds(delay));
-            }
             let is_unanswered = exchange.reply.is_none() && acks != 0;
             if is_unanswered {
                 sentence += " It never gets an answer.";
@@ -82,7 +83,17 @@ impl Narrator<'_> {
                 DETAIL
             };
             let draft = self.draft("produce", weight, sentence).of_log(&id);
-            draft.arrow(client, node, format!("{what}{again}, {}", acks_text(acks)));
+            draft.arrow(
+                client,
+                node,
+                format!("{what}{again} to {}, {}", id.name, acks_text(acks)),
+            );
+            if delay > LONG_WAIT_NS {
+                draft.timing.push(format!(
+                    "The request was on its way for {}.",
+                    seconds(delay)
+                ));
+            }
             if is_transactional {
                 draft.about(Subject::Transactions);
             }
@@ -167,16 +178,9 @@ impl Narrator<'_> {
             .requests
             .get(&(exchange.request.sent, id.clone()))
             .copied();
-        let first_sent = self
-            .memory
-            .first_sent
-            .get(&(id.clone(), records[0].content));
-        let is_retry =
-            first_sent.is_some_and(|(sender, at)| sender == client && *at != exchange.request.sent);
-        let retry = if is_retry { "the retry of " } else { "" };
         let at = offsets(&span(&records));
         let mut sentence = format!(
-            "{node} acknowledges {retry}{} to {client} at {at} of {}, with {}.",
+            "{node} acknowledges {} to {client} at {at} of {}, with {}.",
             names(&records),
             self.partitions.title(id),
             acks_text(acks)
@@ -193,6 +197,11 @@ impl Narrator<'_> {
         if is_lost {
             sentence += &format!(" The reply never reaches {client}.");
             label += " (lost)";
+        }
+
+        let own = self.partitions.replica(id, node);
+        if own.is_some_and(|own| own.has(&records[0]) && own.synced < span(&records).end) {
+            label += ", not synced";
         }
 
         let surprise = self.surprise_of_acknowledgement(id, &records, acks);
@@ -243,10 +252,7 @@ impl Narrator<'_> {
             .filter(|record| record.offset >= own.offsets.start)
         {
             let offset = record.offset;
-            let place = own
-                .records
-                .values()
-                .find(|own| own.content == record.content);
+            let place = partition.copy_in(own, record);
             let place =
                 place.map(|own| format!(" It has {} at offset {}.", name(record), own.offset));
             let problem = match own.records.get(&offset) {
