@@ -85,6 +85,14 @@ const OF_ONE_REPLICA: [&str; 7] = [
     "fsync-before-ack",
 ];
 
+/// A log whose opening, creation or deletion a `buggify!` site holds up.
+pub(crate) struct DelayedLog {
+    pub name: TopicPartition,
+    /// The index of its machine.
+    pub machine: usize,
+    pub until: Duration,
+}
+
 struct State {
     oracles: Vec<(Rule, Box<dyn Oracle>)>,
     model: Kafka,
@@ -94,8 +102,8 @@ struct State {
     auditors: Vec<usize>,
     /// The topics that may lose acknowledged records.
     lossy_topics: BTreeSet<u16>,
-    /// The logs that `buggify!` sites have held up, and until when, since they were last taken.
-    delayed_logs: Vec<(TopicPartition, Duration)>,
+    /// The logs that `buggify!` sites have held up since they were last taken.
+    delayed_logs: Vec<DelayedLog>,
     only: Option<String>,
     tick: u64,
 }
@@ -253,8 +261,8 @@ impl Judge {
         self.with(|state| state.model.committed_end(id))
     }
 
-    /// The logs that `buggify!` sites have held up since the last call, and when each delay ends.
-    pub(crate) fn take_delayed_logs(&self) -> Vec<(TopicPartition, Duration)> {
+    /// The logs that `buggify!` sites have held up since the last call.
+    pub(crate) fn take_delayed_logs(&self) -> Vec<DelayedLog> {
         self.with(|state| std::mem::take(&mut state.delayed_logs))
     }
 
@@ -287,7 +295,11 @@ impl State {
         counts: &mut Counts,
     ) -> Option<(Rule, String)> {
         if let Some((name, LogDelay(delay))) = audit.of::<TopicPartition, LogDelay>() {
-            self.delayed_logs.push((name.clone(), time + *delay));
+            self.delayed_logs.push(DelayedLog {
+                name: name.clone(),
+                machine: audit.node.index(),
+                until: time + *delay,
+            });
         }
 
         let mut verdicts = Verdicts::default();

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_metadata::{Image, Partition};
-use milena_types::{NodeId, internal_topics};
+use milena_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use milena_types::{NodeId, TopicPartition};
 
 use crate::cluster::Cluster;
 use crate::fault::impact::RETRANSMISSION;
@@ -251,14 +252,40 @@ impl Watch {
         let context = &self.context;
         let now = context.cluster.world.now();
 
-        for (name, until) in context.judge.take_delayed_logs() {
-            let span = until.saturating_sub(now);
-            if internal_topics::is_internal(name.topic.as_str()) {
+        for log in context.judge.take_delayed_logs() {
+            let span = log.until.saturating_sub(now);
+            let name = &log.name;
+            if !self.is_needed(name, log.machine) {
+                continue;
+            }
+
+            if matches!(name.topic.as_str(), CONSUMER_OFFSETS | TRANSACTION_STATE) {
                 context.disrupt(Scope::Coordinators, span);
-            } else if let Some(tp) = PlanPartition::named(&name) {
+            } else if let Some(tp) = PlanPartition::named(name) {
                 context.disrupt(Scope::Partition(tp), span);
             }
         }
+    }
+
+    /// Whether the partition `name` may have to wait for its replica on `machine`.
+    fn is_needed(&self, name: &TopicPartition, machine: usize) -> bool {
+        let cluster = &self.context.cluster;
+        let topic = name.topic.as_str();
+        let member = cluster
+            .members()
+            .find(|member| member.node.index() == machine);
+        let Some((member, partition)) =
+            member.zip(cluster.metadata().partition(topic, name.partition))
+        else {
+            // The broker may have read of a new partition before the checks do.
+            return true;
+        };
+
+        let min_isr = cluster
+            .metadata()
+            .with_image(|image| image.min_insync_replicas(topic));
+        let takes_records = partition.leader.is_some() && partition.isr.len() >= min_isr;
+        !takes_records || partition.isr.contains(&member.node_id())
     }
 
     /// Whether node `index` is one of several, and its last registration still counts as alive.

@@ -7,13 +7,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use milena_batch::Record;
 use milena_broker::{PartitionStep, ReplicaView};
+use milena_log::{Log, LogStep};
 use milena_types::{NodeId, Offset, PartitionIndex, TopicId, TopicIdPartition, TopicPartition};
 use milena_wire::Str;
 use milena_wire::group_record::GroupRecord;
 
 use super::partition::Partition;
 use super::{Verdicts, rule};
-use crate::oracle::state::written::{Batches, History};
+use crate::oracle::state::written::{Batches, History, partition_of};
 use crate::oracle::{Audit, Rule};
 use crate::plan::topics::GROUPS_TOPIC;
 use crate::plan::{DataLoss, Plan, PlanPartition};
@@ -151,6 +152,9 @@ impl Ledger {
     }
 
     pub(super) fn audit(&mut self, audit: &Audit, time: Duration, verdicts: &mut Verdicts) {
+        if let Some((log, LogStep::Inherits(start))) = audit.of::<Log, LogStep>() {
+            self.offload(partition_of(log), *start);
+        }
         let Some((id, step)) = audit.of::<TopicIdPartition, PartitionStep>() else {
             return;
         };
@@ -193,7 +197,21 @@ impl Ledger {
                     partition.deleted_below = partition.deleted_below.max(*to);
                 }
             }
+            PartitionStep::Offloads(end) => self.offload(*id, *end),
+            // Only remote records go. A start that loses local ones has no excuse.
+            PartitionStep::DropsRemote(start) => {
+                if let Some(partition) = self.get_mut(*id) {
+                    let dropped = partition.offloaded_below.min(*start);
+                    partition.deleted_below = partition.deleted_below.max(dropped);
+                }
+            }
             PartitionStep::Produces { .. } | PartitionStep::Answers(_) => {}
+        }
+    }
+
+    fn offload(&mut self, id: TopicIdPartition, end: Offset) {
+        if let Some(partition) = self.get_mut(id) {
+            partition.offloaded_below = partition.offloaded_below.max(end);
         }
     }
 

@@ -25,6 +25,8 @@ pub(super) struct Partition {
     pub dropped: BTreeSet<Offset>,
     /// A request or retention has allowed to delete the records below this offset.
     pub deleted_below: Offset,
+    /// Some replica may have had the records below this offset only in the object store.
+    pub offloaded_below: Offset,
     /// The highest high watermark of the leader of each epoch.
     pub committed_in: BTreeMap<LeaderEpoch, Offset>,
     /// The markers that a replica had when it loaded its producers, and that were not committed yet.
@@ -63,6 +65,7 @@ impl Partition {
             compacted: BTreeSet::new(),
             dropped: BTreeSet::new(),
             deleted_below: Offset::ZERO,
+            offloaded_below: Offset::ZERO,
             committed_in: BTreeMap::new(),
             loaded_markers: BTreeSet::new(),
             opening: BTreeSet::new(),

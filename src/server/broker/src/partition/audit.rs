@@ -20,6 +20,10 @@ pub enum PartitionStep {
     Stands(ReplicaView),
     /// It is about to delete the records below this offset on request.
     Deletes(Offset),
+    /// It may be about to delete its local records below this offset, since the store has them.
+    Offloads(Offset),
+    /// It has opened its log at this offset, because its topic has given up its remote records.
+    DropsRemote(Offset),
     /// It is about to check the batch of a client.
     Produces {
         /// The header of the batch.

@@ -46,6 +46,7 @@ impl Partition {
         let retention = retention_of(&log.view());
         let bound = committed.high_watermark.offset();
         let now = self.runtime.clock.wall();
+        audit!(&self.id, PartitionStep::Offloads(retention.copied_to));
         match log.retain_locally(retention, bound, now).await {
             Ok(done) if done.plan.delete > 0 || done.plan.roll_active => {
                 sometimes!("tier: local segments were deleted", done.plan.delete > 0);

@@ -129,8 +129,11 @@ impl LogOpening {
 
         // The topic has asked for its remote records to be deleted, so the log has opened without them.
         let tiering = &wanted.settings.tiering;
-        if !tiering.is_enabled && tiering.deletes_on_disable {
-            audit!(&wanted.id, PartitionStep::Deletes(opened.log.local_start()));
+        if !tiering.is_enabled && tiering.deletes_on_disable && !wanted.settings.deletes_nothing {
+            audit!(
+                &wanted.id,
+                PartitionStep::DropsRemote(opened.log.local_start())
+            );
         }
 
         let mut partition = Partition::new(
