@@ -93,11 +93,6 @@ pub(super) fn play(play: &Play) -> Result<bool, Problem> {
         }
 
         let played = scenario::play(&read);
-        if let Some(out) = &play.html {
-            let page = page_of(&file, text.clone(), &read, &played);
-            super::replay::write_page(&page, out, play.picture.as_deref(), &play.look)?;
-        }
-
         if play.rewrite && played.failure.is_none() {
             let rewritten = read.rewritten(&played.said);
             if rewritten != text {
@@ -107,11 +102,17 @@ pub(super) fn play(play: &Play) -> Result<bool, Problem> {
             }
         }
 
-        let now = if play.rewrite {
-            Scenario::read(&read_text(&file)?)?
+        let text = if play.rewrite {
+            read_text(&file)?
         } else {
-            read
+            text
         };
+        let now = Scenario::read(&text)?;
+        if let Some(out) = &play.html {
+            let page = page_of(&file, text, &now, &played);
+            super::replay::write_page(&page, out, play.picture.as_deref(), &play.look)?;
+        }
+
         let differences = scenario::differences(&file, &now, &played);
         for difference in &differences {
             say!("{difference}");

@@ -107,6 +107,10 @@ impl Log {
         records.filter(|record| record.fate == Fate::Committed)
     }
 
+    fn has_deleted(&self, offset: Option<Offset>) -> bool {
+        offset.is_some_and(|offset| offset < self.state.log_start)
+    }
+
     /// The record with `value`, at `offset` if that is known.
     fn find(&self, value: &str, offset: Option<Offset>) -> Option<&LoggedRecord> {
         let mut with_value = self.records.iter().filter(|record| record.value == value);
@@ -130,9 +134,10 @@ async fn read_logs(cluster: &ScenarioCluster, history: &History) -> Result<Logs,
         // A coordinator answers a commit before it writes the markers.
         for record in &mut records {
             let is_record = |sent: &Sent| {
-                sent.delivered().is_some_and(|delivered| {
-                    delivered.partition == *partition && delivered.offset == Some(record.offset)
-                })
+                sent.value == record.value
+                    && sent.delivered().is_some_and(|delivered| {
+                        delivered.partition == *partition && delivered.offset == Some(record.offset)
+                    })
             };
             if record.fate == Fate::Open && history.sent.iter().any(is_record) {
                 record.fate = Fate::Committed;
@@ -167,11 +172,17 @@ fn was_acknowledged(sent: &Sent, offset: Option<Offset>) -> String {
 }
 
 fn no_loss(history: &History, logs: &Logs) -> Verdict {
-    for (sent, offset) in acknowledged(history)? {
-        let log = &logs[&sent.partition];
-        let is_deleted = offset.is_some_and(|offset| offset < log.state.log_start);
-        let found = log.find(&sent.value, offset);
-        if !is_deleted && found.is_none_or(|record| record.fate != Fate::Committed) {
+    let mut records = acknowledged(history)?;
+    records.retain(|(sent, offset)| !logs[&sent.partition].has_deleted(*offset));
+    if records.is_empty() {
+        return Err(Failed(
+            "every acknowledged record is below the log start".to_owned(),
+        ));
+    }
+
+    for (sent, offset) in records {
+        let found = logs[&sent.partition].find(&sent.value, offset);
+        if found.is_none_or(|record| record.fate != Fate::Committed) {
             let beginning = was_acknowledged(sent, offset);
             return Err(Failed(format!("{beginning}, and is gone")));
         }
@@ -297,7 +308,10 @@ fn no_aborted_reads(history: &History, logs: &Logs) -> Verdict {
         let state = match found.map(|record| record.fate) {
             Some(Fate::Aborted) => "was aborted",
             Some(Fate::Open) => "is still open",
-            Some(Fate::Committed) | None => continue,
+            Some(Fate::Committed) => continue,
+            // The record has left the log. That of a transaction counts as sent only from its commit on.
+            None if history.sent.iter().any(|sent| sent.value == read.value) => continue,
+            None => "has not committed",
         };
         let value = quoted(&read.value);
         return Err(Failed(format!(
@@ -342,10 +356,16 @@ fn progress(history: &History, logs: &Logs) -> Verdict {
             )));
         };
 
-        let Some(offset) = delivered.offset else {
+        let log = &logs[&delivered.partition];
+        if log.has_deleted(delivered.offset) {
             continue;
+        }
+        let Some(&LoggedRecord { offset, .. }) = log.find(&sent.value, delivered.offset) else {
+            let beginning = was_acknowledged(sent, delivered.offset);
+            return Err(Failed(format!("{beginning}, and is gone")));
         };
-        let state = &logs[&delivered.partition].state;
+
+        let state = &log.state;
         let obstacle = if offset >= state.high_watermark {
             "the high watermark has not passed it"
         } else if offset >= state.last_stable {
@@ -355,6 +375,14 @@ fn progress(history: &History, logs: &Logs) -> Verdict {
         };
         let beginning = was_acknowledged(sent, Some(offset));
         return Err(Failed(format!("{beginning}, but {obstacle}")));
+    }
+
+    let mut records = logs.values().flat_map(|log| &log.records);
+    if let Some(open) = records.find(|record| record.fate == Fate::Open) {
+        return Err(Failed(format!(
+            "the transaction of {} is still open",
+            quoted(&open.value)
+        )));
     }
     Ok(())
 }

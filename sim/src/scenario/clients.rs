@@ -256,11 +256,19 @@ pub(super) async fn produce(cluster: &mut ScenarioCluster, command: &Command) ->
 
     let config = settings(command);
 
-    // the name contains the settings, so that each command gets a producer with its own
+    // The name has the settings that change most often, so that each command gets its own.
     let acks = command.get("acks", "all".to_owned());
     let suffix = if config.idempotent { "" } else { "-plain" };
     let producer_name = command.get("producer", format!("{acks}{suffix}"));
-    let (producer, acks) = cluster.producer(&name, &producer_name, config);
+    let wanted = config.max_in_flight;
+    let (producer, config) = cluster.producer(&name, &producer_name, config);
+    let acks = config.acks;
+    if command.keys.contains_key("in-flight") && wanted != config.max_in_flight {
+        return Err(Failed(format!(
+            "this producer has begun with in-flight={}; name another one with `producer=`",
+            config.max_in_flight
+        )));
+    }
 
     let tp = partition(command.word(0)).expect("checked when it was read");
     let node = cluster.client_node(&name);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_broker::Broker;
-use milena_client::{Acks, Client, ClientConfig, HostPort, Producer, ProducerConfig};
+use milena_client::{Client, ClientConfig, HostPort, Producer, ProducerConfig};
 use milena_config::{ConfigError, Origin, ServerConfig, Setting, Settings, parse_properties};
 use milena_types::{LeaderEpoch, NodeId, Offset, PartitionIndex, TopicName, TopicPartition};
 use milena_world::{DiskControl, Node, World};
@@ -44,7 +44,7 @@ pub(super) struct ScenarioCluster {
     /// The nodes that were started.
     pub servers: BTreeMap<String, Server>,
     clients: BTreeMap<String, Client>,
-    producers: BTreeMap<(String, String), (Producer, Acks)>,
+    producers: BTreeMap<(String, String), (Producer, ProducerConfig)>,
     pub applications: BTreeMap<String, Application>,
     /// The value of `controller.quorum.voters` for nodes that join.
     pub voters: String,
@@ -213,19 +213,18 @@ impl ScenarioCluster {
         client
     }
 
-    /// The producer `name` of client `client` with its `acks`. It keeps its first settings.
+    /// The producer `name` of client `client` with its settings, which stay those of its first use.
     pub fn producer(
         &mut self,
         client: &str,
         name: &str,
         config: ProducerConfig,
-    ) -> (Producer, Acks) {
-        let acks = config.acks;
+    ) -> (Producer, ProducerConfig) {
         let key = (client.to_owned(), name.to_owned());
         let client = self.client(client);
         self.producers
             .entry(key)
-            .or_insert_with(|| (Producer::new(&client, config), acks))
+            .or_insert_with(|| (Producer::new(&client, config.clone()), config))
             .clone()
     }
 

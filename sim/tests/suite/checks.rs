@@ -96,3 +96,56 @@ fn a_record_is_processed_only_by_process_or_a_commit_of_its_own_group() {
     “tea” was acknowledged at offset 0 of a-0, and nobody in group h has processed it
     ");
 }
+
+#[test]
+fn a_record_that_is_gone_or_open_is_no_progress() {
+    let found = failures(
+        "produce a-0 tea acks=0; tick 1s; expect progress a; \
+         begin p timeout=900s; send p a-1 water; expect progress a within=1s; abort p; \
+         pause n1; produce a-0 milk acks=0; crash n1; restart n1; tick 1s; expect progress a within=1s",
+    );
+    assert_eq!(
+        found,
+        [
+            "the transaction of “water” is still open",
+            "“milk” was sent to a-0, and is gone"
+        ]
+    );
+}
+
+#[test]
+fn a_deletion_hides_no_aborted_read_and_leaves_no_loss_to_judge() {
+    let found = failures(
+        "produce a-0 milk; begin p; send p a-0 tea; fetch a-0; abort p; tick 1s; \
+         delete-records a-0 before=3; expect no-aborted-reads a; expect no-loss a",
+    );
+    assert_eq!(
+        found,
+        [
+            "c1 has read “tea”, whose transaction has not committed",
+            "every acknowledged record is below the log start"
+        ]
+    );
+}
+
+#[test]
+fn an_open_record_at_a_reused_offset_is_not_committed() {
+    let found = failures(
+        "produce a-0 tea; delete-topic a; create-topic a; tick 1s; \
+         begin p; send p a-0 milk; fetch a-0; expect no-aborted-reads a",
+    );
+    assert_eq!(
+        found,
+        ["c1 has read “milk”, whose transaction is still open"]
+    );
+}
+
+#[test]
+fn a_producer_keeps_its_number_of_requests_in_flight() {
+    let found =
+        failures("produce a-0 tea in-flight=1; produce a-0 milk; produce a-0 water in-flight=5");
+    assert_eq!(
+        found,
+        ["this producer has begun with in-flight=1; name another one with `producer=`"]
+    );
+}
