@@ -227,10 +227,29 @@ pub(super) fn replay(replay: &Replay) -> Result<bool, Problem> {
         clap::Error::raw(clap::error::ErrorKind::ArgumentConflict, message).exit();
     }
 
+    for output in [&replay.html, &replay.svg, &replay.picture]
+        .into_iter()
+        .flatten()
+    {
+        refuse_overwriting(file, output)?;
+    }
+
     let text = read_text(file)?;
     match Input::parse(file, &text)? {
         Input::Plan(saved) => replay_plan(replay, *saved),
         Input::Scenario(scenario) => replay_scenario(replay, file, text, &scenario),
+    }
+}
+
+/// Fails if writing to `output` would destroy the file `input`.
+pub(super) fn refuse_overwriting(input: &Path, output: &Path) -> Result<(), Problem> {
+    match (input.canonicalize(), output.canonicalize()) {
+        (Ok(input), Ok(output)) if input == output => Err(format!(
+            "{} is the input; name another file for the output",
+            output.display()
+        )
+        .into()),
+        _ => Ok(()),
     }
 }
 

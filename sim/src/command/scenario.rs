@@ -82,6 +82,10 @@ pub(super) fn play(play: &Play) -> Result<bool, Problem> {
     }
 
     for file in files {
+        for output in [&play.html, &play.picture].into_iter().flatten() {
+            super::replay::refuse_overwriting(&file, output)?;
+        }
+
         let text = read_text(&file)?;
         let Input::Scenario(read) = Input::parse(&file, &text)? else {
             let hint = format!("{} replay {}", super::program(), file.display());

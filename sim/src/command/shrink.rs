@@ -57,6 +57,14 @@ pub(super) struct Shrink {
 
 pub(super) fn shrink(shrink: &Shrink) -> Result<bool, Problem> {
     super::run::check_rule(shrink.only.as_deref())?;
+
+    // Minutes of work would be lost if the result could not be saved.
+    let folder = shrink.to.as_deref().and_then(Path::parent);
+    if let Some(folder) = folder.filter(|folder| !folder.as_os_str().is_empty() && !folder.is_dir())
+    {
+        return Err(format!("{}: there is no such folder", folder.display()).into());
+    }
+
     let missing = shrink.file.as_ref().filter(|file| !file.is_file());
     let number = missing.and_then(|file| file.to_str()?.parse().ok());
     let (kept, path) = match (&shrink.file, number) {

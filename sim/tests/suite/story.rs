@@ -209,3 +209,34 @@ fn steps_walk_through_the_story_with_the_replicas() {
         assert!(out.contains(told), "{told}\n{out}");
     }
 }
+
+#[test]
+fn an_output_never_replaces_the_input() {
+    let file = std::env::temp_dir().join(format!("milena-own-output-{}.txt", std::process::id()));
+    std::fs::write(&file, RECREATED).unwrap();
+    let path = file.to_str().unwrap();
+
+    for [command, option] in [
+        ["replay", "--svg"],
+        ["replay", "--html"],
+        ["scenario", "--html"],
+    ] {
+        let text = sim(&[command, path, option, path], 2);
+        assert!(text.contains("is the input"), "{text}");
+    }
+    assert_eq!(std::fs::read_to_string(&file).unwrap(), RECREATED);
+    std::fs::remove_file(&file).unwrap();
+}
+
+#[test]
+fn a_reassignment_and_a_stale_copy_lose_nothing() {
+    let moved = "start n1 n2\ncreate-topic o on=n1\nproduce o-0 a\nreassign o-0 n2\ntick 3s\n";
+    let stale = "start controller\nstart n1 n2 n3\ncreate-topic o on=n1,n2,n3\nproduce o-0 a\n\
+                 pause n1\ntick 10s\nproduce o-0 b\nresume n1\ntick 2s\n";
+
+    for scenario in [moved, stale] {
+        let story = Story::of(&events_of(scenario), None);
+        assert_tells(&story, &["n2 becomes the leader of o-0."]);
+        assert!(story.lines.iter().all(|line| !line.is_surprise), "{story}");
+    }
+}

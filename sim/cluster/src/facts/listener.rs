@@ -137,6 +137,7 @@ fn note_log(node: &Node, log: &Log, step: &dyn Any) {
         id,
         disk: log.disk_path().to_owned(),
         offsets: start..end,
+        active: log.segment_bases().last().map_or(start, |base| base.get()),
         epochs,
         step,
     };

@@ -10,6 +10,8 @@ use super::values::{LogId, MetadataChange, PartitionChange};
 
 /// The leader in a change that leaves the leader as it is.
 pub(crate) const NO_LEADER_CHANGE: i32 = -2;
+/// The state in which an unclean election leaves its leader.
+const RECOVERING: i8 = 1;
 /// Kafka's numbers for the resources that have settings.
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
@@ -39,14 +41,14 @@ pub(crate) fn change_of(
             leader: Some(partition.leader),
             replicas: Some(partition.replicas.clone()),
             isr: Some(partition.isr.clone()),
-            elr: partition.eligible_leader_replicas.clone(),
+            is_unclean: false,
         }),
         MetadataRecord::PartitionChange(change) => MetadataChange::Partition(PartitionChange {
             id: id_of(change.topic_id, change.partition_id)?,
             leader: Some(change.leader).filter(|leader| *leader != NO_LEADER_CHANGE),
             replicas: change.replicas.clone(),
             isr: change.isr.clone(),
-            elr: change.eligible_leader_replicas.clone(),
+            is_unclean: change.leader_recovery_state == RECOVERING,
         }),
         MetadataRecord::Config(config) if matches!(config.resource_type, TOPIC | BROKER) => {
             MetadataChange::Setting {

@@ -142,6 +142,8 @@ pub(crate) struct LogFact {
     /// The path of its disk.
     pub disk: String,
     pub offsets: Range<i64>,
+    /// The first offset of its active segment.
+    pub active: i64,
     /// Each leader epoch that it knows, with its first offset.
     pub epochs: Vec<(i32, i64)>,
     pub step: LogStep,
@@ -211,8 +213,8 @@ pub(crate) struct PartitionChange {
     pub id: LogId,
     /// The new leader; -1 for none.
     pub leader: Option<i32>,
+    /// Whether the new leader may lack committed records.
+    pub is_unclean: bool,
     pub replicas: Option<Vec<i32>>,
     pub isr: Option<Vec<i32>>,
-    /// The eligible leader replicas.
-    pub elr: Option<Vec<i32>>,
 }

@@ -7,6 +7,7 @@ fn story_of(rows: impl IntoIterator<Item = (Shape, String)>) -> Story {
         at_ns: 0,
         task: None,
         topic_id: None,
+        timeless: String::new(),
         sentence: String::new(),
         rows: vec![Row { shape, label }],
         is_surprise: false,

@@ -59,6 +59,8 @@ pub(super) fn choose(drafts: &[Draft], focus: &Focus, scope: &Scope) -> Vec<Draf
         *taken.entry(likeness(&drafts[best])).or_default() += 1;
     }
 
+    let causes = Vec::from_iter(chosen.iter().filter_map(|index| drafts[*index].cause));
+    chosen.extend(causes);
     with_requests(drafts, chosen)
 }
 

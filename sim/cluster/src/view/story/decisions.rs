@@ -218,9 +218,7 @@ impl Narrator<'_> {
                     .add(&in_sync);
             }
             Some(leader) => {
-                let is_unclean = !partition.isr.contains(&leader)
-                    && !partition.elr.contains(&leader)
-                    && partition.assigned.len() > 1;
+                let is_unclean = change.is_unclean && partition.assigned.len() > 1;
                 let how = if is_unclean {
                     " by an unclean election"
                 } else {

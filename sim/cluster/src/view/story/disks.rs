@@ -6,7 +6,7 @@ use milena_log::journal::JOURNAL;
 use milena_log::journal::format::{FIRST_GROUP, Header};
 use milena_world::{Data, DiskAction, DiskChange, DiskEffect, DiskError, DiskOp, WorldFact};
 
-use super::draft::{ASIDE, FAULT, TURN, surprise};
+use super::draft::{ASIDE, Draft, FAULT, TURN, surprise};
 use super::narrator::Narrator;
 use super::words::{list, names, span};
 use crate::view::recording::Known;
@@ -44,13 +44,34 @@ impl Narrator<'_> {
             DiskChange::Stalled => format!("{disk} hangs"),
             DiskChange::Limited => format!("{disk} fills up"),
             DiskChange::Corrupted(path) => format!("A bit flips in {path} on {machine}"),
-            DiskChange::Overwritten(path) => format!("{path} on {machine} gets other content"),
-            DiskChange::Removed(path) => format!("{path} disappears from {machine}"),
+            DiskChange::Overwritten(path) => {
+                return self.tell_tampering(format!("{path} gets other content"));
+            }
+            DiskChange::Removed(path) => return self.tell_tampering(format!("{path} disappears")),
             DiskChange::Unmounted => format!("{disk} is not mounted"),
             DiskChange::Replaced => format!("{disk} is replaced by an empty one"),
             _ => return,
         };
         self.fault_once("disk", label);
+    }
+
+    /// All files of a machine that change at one moment share a sentence.
+    fn tell_tampering(&mut self, change: String) {
+        let event = self.event();
+        let is_of_moment = |draft: &Draft| {
+            draft.kind == "tampering"
+                && draft.machine == *event.node
+                && self.time_at(draft.event) == event.at_ns
+        };
+
+        if self.drafts.last().is_some_and(is_of_moment) {
+            self.drafts
+                .last_mut()
+                .expect("it was just looked at")
+                .add(&format!("Also, {change}."));
+        } else {
+            self.fault("tampering", format!("On {}, {change}", event.node));
+        }
     }
 
     pub(super) fn tell_disk_begins(&mut self, disk: &str, path: &str, action: &DiskAction) {

@@ -40,6 +40,8 @@ pub(super) struct Draft {
     pub subjects: Vec<Subject>,
     pub log: Option<LogId>,
     pub offsets: Option<Range<i64>>,
+    /// The index of a draft without which this one is not understood.
+    pub cause: Option<usize>,
     /// The index of the draft of the request, if this is a reply.
     pub request: Option<usize>,
 }

@@ -74,8 +74,10 @@ impl Narrator<'_> {
                 draft.kind,
                 "refusal" | "warning" | "error" | "asks for isr" | "held back"
             );
+            // A client that repeats a request after a final error knows what it does.
+            let is_final = draft.kind == "refusal" && draft.weight == ASIDE;
             let is_frequent = draft.times >= OFTEN && span_ns / u64::from(draft.times) < STUCK_NS;
-            let is_lasting = is_complaint && is_frequent && span_ns > LONG_WAIT_NS;
+            let is_lasting = is_complaint && !is_final && is_frequent && span_ns > LONG_WAIT_NS;
             let is_after_repair = repair.is_none_or(|repair| draft.event > repair);
             let outlasts_faults =
                 is_after_repair && span_ns > STUCK_NS && end_ns - last_ns < STUCK_NS;

@@ -1,10 +1,13 @@
 //! Sentences about what a log gains and loses.
 
-use super::draft::{ASIDE, DETAIL, HINT, ROUTINE, Surprise, TURN, surprise};
+use milena_world::WorldFact;
+
+use super::draft::{ASIDE, DETAIL, Draft, HINT, ROUTINE, Surprise, TURN, surprise};
 use super::narrator::Narrator;
 use super::partitions::{Partition, Replica};
 use super::words::{agree, capital, list, name, names, offsets, span};
 use crate::facts::{LogFact, LogStep, Record, RecordKind, Subject};
+use crate::view::recording::Known;
 
 impl Narrator<'_> {
     pub(super) fn tell_log(&mut self, log: &LogFact) {
@@ -17,7 +20,10 @@ impl Narrator<'_> {
         }
 
         match &log.step {
-            LogStep::Wrote => self.tell_write(log),
+            LogStep::Wrote => {
+                self.tell_roll(log);
+                self.tell_write(log);
+            }
             LogStep::Retains => _ = self.memory.retaining.insert(event.task),
             LogStep::Retained => _ = self.memory.retaining.remove(&event.task),
             LogStep::Starts(to) => self.tell_start_of_log(log, *to),
@@ -31,6 +37,28 @@ impl Narrator<'_> {
     pub(super) fn replica_of(&self, log: &LogFact) -> Option<(&Partition, &Replica)> {
         let partition = self.partitions.all.get(&log.id)?;
         Some((partition, partition.replicas.get(&*self.event().node)?))
+    }
+
+    fn tell_roll(&mut self, log: &LogFact) {
+        let before = self
+            .replica_of(log)
+            .and_then(|(_, replica)| replica.segments.last().copied());
+        let Some(before) = before.filter(|before| *before < log.active) else {
+            return;
+        };
+
+        let closed = before..log.active;
+        let title = self.partitions.title(&log.id);
+        let sentence = format!(
+            "{} rolls {title}: it closes the segment with {}, and begins a new one.",
+            self.event().node,
+            offsets(&closed)
+        );
+        let draft = self
+            .draft("roll", DETAIL, sentence)
+            .of_log(&log.id)
+            .at(closed);
+        draft.step(format!("begins a segment at offset {}", log.active));
     }
 
     fn tell_write(&mut self, log: &LogFact) {
@@ -119,8 +147,8 @@ impl Narrator<'_> {
                 return surprise(sentence, format!("that was the offset of {}", name(other)));
             }
 
-            // Tombstones of one key are all alike.
-            if record.kind == RecordKind::Tombstone {
+            // Tombstones of one key are all alike, and so may be records without a name.
+            if record.kind == RecordKind::Tombstone || record.name.is_empty() {
                 continue;
             }
 
@@ -134,9 +162,16 @@ impl Narrator<'_> {
                 return surprise(sentence, format!("it is at offset {} too", other.offset));
             }
 
+            // Only the requests of one connection have an order.
+            let connection = |send: usize| match self.recording.known[send] {
+                Known::World(WorldFact::Sent(end)) => Some(end.connection),
+                _ => None,
+            };
             let is_later = |other: &&Record| match (sent(record), sent(other)) {
-                (Some((client, at)), Some((other_client, other_at))) => {
-                    client == other_client && record.producer == other.producer && at < other_at
+                (Some((_, at)), Some((_, other_at))) => {
+                    at < other_at
+                        && connection(*at) == connection(*other_at)
+                        && record.producer == other.producer
                 }
                 _ => false,
             };
@@ -222,7 +257,33 @@ impl Narrator<'_> {
         let title = self.partitions.title(&log.id);
         let end = log.offsets.end;
         let gone = replica.within(end..i64::MAX);
-        let loss = describe_loss(partition, &gone);
+
+        // A replica may drop what its leader has. Only one that does so unasked is a surprise.
+        let leader = partition
+            .leader
+            .map(|leader| self.node(leader))
+            .filter(|leader| leader != node);
+        let has_all = |leader: &String| {
+            partition
+                .replicas
+                .get(leader)
+                .is_some_and(|own| gone.iter().all(|record| own.has(record)))
+        };
+        let keeper = leader.filter(has_all);
+        let is_told = self
+            .memory
+            .diverged
+            .contains(&(log.id.clone(), node.to_owned()));
+        let is_harmless = keeper.is_some() && (is_told || !replica.is_open);
+        let loss = describe_loss(partition, &gone).filter(|_| !is_harmless);
+
+        let is_crash =
+            |draft: &Draft| matches!(draft.kind, "power" | "kill") && draft.machine == node;
+        let crash = self
+            .drafts
+            .iter()
+            .rposition(is_crash)
+            .filter(|_| !replica.is_open && loss.is_some());
         let epochs = surprise_of_epochs(replica, log);
 
         let is_journaled =
@@ -244,10 +305,6 @@ impl Narrator<'_> {
                 format!("opens {title}"),
             )
         } else if end < replica.offsets.end {
-            let is_told = self
-                .memory
-                .diverged
-                .contains(&(log.id.clone(), node.to_owned()));
             let mut sentence = format!("{node} truncates {title} at offset {end}");
             if is_told {
                 sentence += ", where it diverges from the leader's log.";
@@ -290,6 +347,13 @@ impl Narrator<'_> {
             }
         }
         draft.surprise(loss).surprise(epochs);
+        draft.cause = crash;
+        if let Some(keeper) = keeper.filter(|_| !gone.is_empty()) {
+            draft.add(&format!(
+                "The leader {keeper} has {}.",
+                agree(gone.len(), "it", "them")
+            ));
+        }
         if is_of_quorum {
             draft.add(&format!(
                 "The log has these leader epochs: {}.",

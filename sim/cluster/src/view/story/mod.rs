@@ -59,7 +59,7 @@ pub struct Story {
 pub struct Scope {
     /// The indexes of the events that it may tell.
     pub events: Range<usize>,
-    /// The most lines. A reply may bring its request as a further one.
+    /// The most lines. A reply may bring its request, and a loss its crash, as further ones.
     pub lines_max: usize,
     /// Whether it also tells the steps of a healthy cluster: each append, copy and sync.
     pub is_detailed: bool,

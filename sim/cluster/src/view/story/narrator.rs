@@ -209,6 +209,7 @@ impl<'r> Narrator<'r> {
             subjects: Vec::new(),
             log: None,
             offsets: None,
+            cause: None,
             request: None,
         });
         self.drafts.last_mut().expect("it was just pushed")

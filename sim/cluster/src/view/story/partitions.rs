@@ -37,6 +37,8 @@ struct Covered {
     id: LogId,
     end: i64,
     is_of_segment: bool,
+    /// Whether the sync has no file of another log, so that its failure is one of this log.
+    is_alone: bool,
 }
 
 #[derive(Default)]
@@ -44,7 +46,6 @@ pub(super) struct Partition {
     pub leader: Option<i32>,
     pub assigned: Vec<i32>,
     pub isr: Vec<i32>,
-    pub elr: Vec<i32>,
     /// All that any leader has appended, by leader epoch and offset.
     pub written: BTreeMap<(i32, i64), Record>,
     /// The offsets at which any leader has appended each content.
@@ -64,6 +65,8 @@ pub(super) struct Replica {
     pub disk: String,
     pub offsets: Range<i64>,
     pub records: BTreeMap<i64, Record>,
+    /// The offsets at which it has begun a segment.
+    pub segments: BTreeSet<i64>,
     /// The end of what a finished sync covers.
     pub synced: i64,
     /// The same without the syncs of the journal.
@@ -213,6 +216,7 @@ impl Partitions {
             if let Some(replica) = partition.replicas.get_mut(node) {
                 replica.is_open = false;
                 replica.leads = false;
+                replica.has_failed_sync = false;
             }
         }
     }
@@ -232,7 +236,6 @@ impl Partitions {
                 let lists = [
                     (&mut partition.assigned, &change.replicas),
                     (&mut partition.isr, &change.isr),
-                    (&mut partition.elr, &change.elr),
                 ];
                 for (list, changed) in lists {
                     if let Some(changed) = changed {
@@ -273,12 +276,14 @@ impl Partitions {
                             id: id.clone(),
                             end: replica.offsets.end,
                             is_of_segment: true,
+                            is_alone: files.iter().all(is_segment),
                         });
                     } else if has_entries && files.iter().any(|file| file == JOURNAL) {
                         covered.push(Covered {
                             id: id.clone(),
                             end: replica.journaled,
                             is_of_segment: false,
+                            is_alone: files.len() == 1,
                         });
                     }
                 }
@@ -294,16 +299,17 @@ impl Partitions {
             id,
             end,
             is_of_segment,
+            is_alone,
         } in covered.unwrap_or_default()
         {
             let replica = self.replica_mut(&id, &event.node);
-            replica.synced_at_ns = event.at_ns;
             if !is_done {
-                replica.has_failed_sync = true;
+                replica.has_failed_sync |= is_alone;
                 continue;
             }
 
             let end = end.min(replica.offsets.end);
+            replica.synced_at_ns = event.at_ns;
             replica.synced = replica.synced.max(end);
             if is_of_segment {
                 replica.segment_synced = replica.segment_synced.max(end);
@@ -352,6 +358,8 @@ impl Partition {
         let replica = self.replicas.entry(node.to_owned()).or_default();
 
         replica.offsets = log.offsets.clone();
+        replica.segments.split_off(&log.active);
+        replica.segments.insert(log.active);
         replica
             .records
             .extend(new.into_iter().map(|record| (record.offset, record)));

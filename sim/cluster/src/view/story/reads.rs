@@ -258,10 +258,14 @@ impl Narrator<'_> {
 
         if range.end > data.high_watermark {
             let role = if own.leads { "leader" } else { "follower" };
-            let sentence = format!(
+            let mut sentence = format!(
                 "But the high watermark in the reply of this {role} is {}, and its log ends at {}.",
                 data.high_watermark, own.offsets.end
             );
+            if let Some(end) = own.segments.range(range.start + 1..).next() {
+                sentence +=
+                    &format!(" It has read from a rolled segment, which ends before offset {end}.");
+            }
             return surprise(sentence, "above the high watermark");
         }
         if range.start < own.offsets.start {

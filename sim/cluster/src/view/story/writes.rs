@@ -152,9 +152,40 @@ impl Narrator<'_> {
             error.name()
         );
         let weight = if error.is_retriable() { ROUTINE } else { TURN };
+        let waiting = self
+            .describe_wait(id, &records[0])
+            .filter(|_| error == ErrorCode::RequestTimedOut);
         if let Some(draft) = self.draft_once("refusal", weight, sentence) {
+            if let Some(waiting) = waiting {
+                draft.add(&waiting);
+            }
             draft.of_log(id).arrow(node, client, error.name()).request = request;
         }
+    }
+
+    /// Whom a leader may wait for, before it commits `record`.
+    fn describe_wait(&self, id: &LogId, record: &Record) -> Option<String> {
+        let partition = self.partitions.all.get(id)?;
+        let stored = partition.copy_in(partition.replicas.get(&*self.event().node)?, record)?;
+        let lacks = |member: &i32| {
+            let replica = partition.replicas.get(&self.node(*member));
+            replica.is_none_or(|replica| !replica.has(stored) || replica.synced <= stored.offset)
+        };
+
+        let (in_sync, others): (Vec<i32>, Vec<i32>) = partition
+            .assigned
+            .iter()
+            .copied()
+            .filter(lacks)
+            .partition(|member| partition.isr.contains(member));
+        Some(match (in_sync.is_empty(), others.is_empty()) {
+            (false, _) => format!("In the ISR, it is not synced on {}.", self.nodes(&in_sync)),
+            (true, false) => format!(
+                "The whole ISR has synced it. It is missing only on {}, outside the ISR.",
+                self.nodes(&others)
+            ),
+            (true, true) => "All replicas have synced it.".to_owned(),
+        })
     }
 
     fn tell_stored(
@@ -256,6 +287,14 @@ impl Narrator<'_> {
             let place =
                 place.map(|own| format!(" It has {} at offset {}.", name(record), own.offset));
             let problem = match own.records.get(&offset) {
+                // A broker answers a repeated sequence number without a look at the records.
+                Some(other)
+                    if place.is_none()
+                        && other.producer == record.producer
+                        && record.name.is_empty() =>
+                {
+                    continue;
+                }
                 Some(other) if other.content != record.content => {
                     format!("has {} at offset {offset}", name(other))
                 }
