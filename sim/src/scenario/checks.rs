@@ -99,6 +99,8 @@ pub(super) async fn expect(cluster: &ScenarioCluster, check: Check, command: &Co
 struct Log {
     state: PartitionState,
     records: Vec<LoggedRecord>,
+    /// Whether the leader answers nobody.
+    is_frozen: bool,
 }
 
 impl Log {
@@ -143,7 +145,15 @@ async fn read_logs(cluster: &ScenarioCluster, history: &History) -> Result<Logs,
                 record.fate = Fate::Committed;
             }
         }
-        logs.insert(partition.clone(), Log { state, records });
+        let is_frozen = leader.member.node.is_silent();
+        logs.insert(
+            partition.clone(),
+            Log {
+                state,
+                records,
+                is_frozen,
+            },
+        );
     }
     Ok(logs)
 }
@@ -357,6 +367,12 @@ fn progress(history: &History, logs: &Logs) -> Verdict {
         };
 
         let log = &logs[&delivered.partition];
+        if log.is_frozen {
+            return Err(Failed(format!(
+                "the leader of {} is paused",
+                delivered.partition
+            )));
+        }
         if log.has_deleted(delivered.offset) {
             continue;
         }

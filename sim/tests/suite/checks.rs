@@ -149,3 +149,11 @@ fn a_producer_keeps_its_number_of_requests_in_flight() {
         ["this producer has begun with in-flight=1; name another one with `producer=`"]
     );
 }
+
+#[test]
+fn a_paused_leader_makes_no_progress() {
+    let found = failures(
+        "produce a-0 tea; pause n1; expect progress a within=1s; resume n1; expect progress a",
+    );
+    assert_eq!(found, ["the leader of a-0 is paused"]);
+}
