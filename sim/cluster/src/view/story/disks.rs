@@ -65,10 +65,11 @@ impl Narrator<'_> {
         };
 
         if self.drafts.last().is_some_and(is_of_moment) {
-            self.drafts
-                .last_mut()
-                .expect("it was just looked at")
-                .add(&format!("Also, {change}."));
+            let draft = self.drafts.last_mut().expect("it was just looked at");
+            // Each disk of a machine has files of the same names.
+            if !draft.sentence.contains(&change) {
+                draft.add(&format!("Also, {change}."));
+            }
         } else {
             self.fault("tampering", format!("On {}, {change}", event.node));
         }

@@ -107,8 +107,9 @@ impl Story {
 
         let mut lines = Vec::new();
         for draft in chosen {
-            while let Some((_, event, known)) = facts.next_if(|(index, ..)| *index <= draft.event) {
-                partitions.follow(event, known);
+            while let Some((index, event, known)) = facts.next_if(|(next, ..)| *next <= draft.event)
+            {
+                partitions.follow(index, event, known);
             }
             shown = draft.log.clone().or(shown);
 

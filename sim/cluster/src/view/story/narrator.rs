@@ -134,7 +134,7 @@ impl<'r> Narrator<'r> {
             }
 
             self.tell(known);
-            self.partitions.follow(event, known);
+            self.partitions.follow(index, event, known);
         }
 
         let mut events = recording.events.iter();

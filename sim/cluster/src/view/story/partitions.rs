@@ -28,8 +28,8 @@ pub(super) struct Partitions {
     pub topics: Vec<(String, String)>,
     /// The ids of the topics that were deleted.
     pub deleted: BTreeSet<String>,
-    /// For the sync that each task of a node waits for: what it covers.
-    syncs: BTreeMap<(String, u64), Vec<Covered>>,
+    /// What each running sync covers, by the index of the event that has begun it.
+    syncs: BTreeMap<u64, Vec<Covered>>,
 }
 
 /// The part of a log that a sync covers.
@@ -87,12 +87,12 @@ pub(super) struct Replica {
 
 impl Partitions {
     /// Takes the next event of the run.
-    pub fn follow(&mut self, event: &Event, known: &Known) {
+    pub fn follow(&mut self, index: usize, event: &Event, known: &Known) {
         let node = &*event.node;
         match known {
             Known::World(WorldFact::Killed | WorldFact::PowerLost) => self.close_all(node),
             Known::World(WorldFact::DiskBegan { disk, path, action }) => {
-                self.begin_on_disk(event, disk, path, action);
+                self.begin_on_disk(index, event, disk, path, action);
             }
             Known::World(WorldFact::DiskChanged(disk, DiskChange::Replaced)) => {
                 for partition in self.all.values_mut() {
@@ -247,7 +247,14 @@ impl Partitions {
         }
     }
 
-    fn begin_on_disk(&mut self, event: &Event, disk: &str, path: &str, action: &DiskAction) {
+    fn begin_on_disk(
+        &mut self,
+        index: usize,
+        event: &Event,
+        disk: &str,
+        path: &str,
+        action: &DiskAction,
+    ) {
         let node = &*event.node;
         match (action, &event.data) {
             (DiskAction::Write(_), Data::Bytes(bytes)) if path == JOURNAL => {
@@ -287,14 +294,14 @@ impl Partitions {
                         });
                     }
                 }
-                self.syncs.insert((node.to_owned(), event.task), covered);
+                self.syncs.insert(index as u64, covered);
             }
             _ => {}
         }
     }
 
     fn end_on_disk(&mut self, event: &Event, is_done: bool) {
-        let covered = self.syncs.remove(&(event.node.to_string(), event.task));
+        let covered = event.cause.and_then(|begin| self.syncs.remove(&begin));
         for Covered {
             id,
             end,

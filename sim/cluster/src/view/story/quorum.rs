@@ -86,8 +86,10 @@ impl Narrator<'_> {
         let holders = list(holders.map(|(name, _)| name));
 
         let sentence = format!("{node} applies the metadata below offset {end}.");
-        let early =
-            format!("But its high watermark is only {committed}. That offset is on {holders}.");
+        let early = format!(
+            "But its high watermark is only {committed}. Offset {} is on {holders}.",
+            end - 1
+        );
         let draft = self
             .draft("applies", DETAIL, sentence)
             .of_log(&id)
