@@ -18,6 +18,7 @@ mod mutants;
 mod oracles;
 mod output;
 mod overview;
+mod pages;
 mod replay;
 mod run;
 mod scenario;

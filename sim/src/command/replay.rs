@@ -10,6 +10,7 @@ use tracing::Level;
 
 use super::drawing::Drawing;
 use super::input::{Input, read_text};
+use super::pages::{refuse_overwriting, write_page};
 use super::{Problem, commit, program};
 use crate::campaign::{self, Report};
 use crate::plan::drills::COMPARED;
@@ -17,8 +18,8 @@ use crate::plan_file::SavedPlan;
 use crate::run::{How, Outcome, execute};
 use crate::scenario::{self, Scenario};
 use crate::view::{
-    About, Explanation, Filter, LINE_HEADER, Layer, LogLevels, Story, Telling, View, browser, line,
-    page_with_story, picture, step,
+    About, Explanation, Filter, LINE_HEADER, Layer, LogLevels, Story, Telling, View, line,
+    page_with_story, step,
 };
 
 const EXAMPLES: &str = "\
@@ -241,18 +242,6 @@ pub(super) fn replay(replay: &Replay) -> Result<bool, Problem> {
     }
 }
 
-/// Fails if writing to `output` would destroy the file `input`.
-pub(super) fn refuse_overwriting(input: &Path, output: &Path) -> Result<(), Problem> {
-    match (input.canonicalize(), output.canonicalize()) {
-        (Ok(input), Ok(output)) if input == output => Err(format!(
-            "{} is the input; name another file for the output",
-            output.display()
-        )
-        .into()),
-        _ => Ok(()),
-    }
-}
-
 fn replay_plan(replay: &Replay, saved: SavedPlan) -> Result<bool, Problem> {
     if replay.plan {
         check_written(write!(stdout(), "{}", saved.plan))?;
@@ -357,24 +346,6 @@ fn check_written(written: std::io::Result<()>) -> Result<(), Problem> {
         }
         _ => Ok(()),
     }
-}
-
-/// Writes a page, and a picture of it if requested.
-pub(super) fn write_page(
-    text: &str,
-    file: &Path,
-    picture_file: Option<&Path>,
-    look: &str,
-) -> Result<(), Problem> {
-    std::fs::write(file, text).map_err(|error| format!("{}: {error}", file.display()))?;
-    say!("{} shows the run; open it in a browser", file.display());
-
-    if let Some(out) = picture_file {
-        let browser = browser().ok_or("a picture needs Chromium in the path")?;
-        picture(&browser, file, look, out)?;
-        say!("{} shows a picture of it", out.display());
-    }
-    Ok(())
 }
 
 fn show(replay: &Replay, run: &Replayed, out: &mut impl Write) -> std::io::Result<()> {

@@ -83,7 +83,7 @@ pub(super) fn play(play: &Play) -> Result<bool, Problem> {
 
     for file in files {
         for output in [&play.html, &play.picture].into_iter().flatten() {
-            super::replay::refuse_overwriting(&file, output)?;
+            super::pages::refuse_overwriting(&file, output)?;
         }
 
         let text = read_text(&file)?;
@@ -114,7 +114,7 @@ pub(super) fn play(play: &Play) -> Result<bool, Problem> {
         let now = Scenario::read(&text)?;
         if let Some(out) = &play.html {
             let page = page_of(&file, text, &now, &played);
-            super::replay::write_page(&page, out, play.picture.as_deref(), &play.look)?;
+            super::pages::write_page(&page, out, play.picture.as_deref(), &play.look)?;
         }
 
         let differences = scenario::differences(&file, &now, &played);

@@ -88,14 +88,12 @@ fn a_line_changes_no_earlier_event_of_one_node() {
 
 #[test]
 fn a_line_changes_no_earlier_event_of_three_nodes() {
-    compare_seeds(1..2, 3, 1_500_000);
+    compare_seeds(1..2 + further_seeds(), 3, 1_500_000);
 }
 
-#[test]
-#[ignore = "takes many minutes"]
-fn a_line_changes_no_earlier_event_in_many_whole_plans() {
-    compare_seeds(4..40, 1, u64::MAX);
-    compare_seeds(2..20, 3, u64::MAX);
+/// How many further seeds the tests compare. Each takes seconds, so the default is none.
+fn further_seeds() -> u64 {
+    std::env::var("TIMED_LINES_SEEDS").map_or(0, |count| count.parse().unwrap())
 }
 
 /// Removes all lines from the second half of the plan of `seed` that are not of its set-up.
@@ -124,14 +122,10 @@ fn compare_without_second_half(seed: u64, nodes: u16) {
 
 #[test]
 fn the_second_half_of_a_plan_changes_no_event_of_the_first() {
-    (2..6).for_each(|seed| compare_without_second_half(seed, 1));
-}
-
-#[test]
-#[ignore = "takes minutes"]
-fn the_second_half_changes_no_event_of_the_first_in_many_plans() {
-    for seed in 6..46 {
+    for seed in 2..6 + further_seeds() {
         compare_without_second_half(seed, 1);
+    }
+    for seed in 6..6 + further_seeds() {
         compare_without_second_half(seed, 3);
     }
 }

@@ -12,7 +12,8 @@ use milena_world::{Node, World};
 
 use super::annotate;
 use super::records::records_in;
-use super::values::{ClusterFact, LogFact, LogId, LogStep, ReplicaStep, Subject};
+use super::subject::Subject;
+use super::values::{ClusterFact, LogFact, LogId, LogStep, ReplicaStep};
 
 /// From now on the steps of replicas, logs and coordinators are events of the run.
 pub(crate) fn listen(world: &World) {

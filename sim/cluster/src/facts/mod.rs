@@ -7,19 +7,21 @@ mod listener;
 mod metadata;
 mod operations;
 mod records;
+mod subject;
 mod values;
 
 use milena_world::{Data, Node, World, digest};
 
 pub(crate) use listener::listen;
 pub(crate) use metadata::{NO_LEADER_CHANGE, change_of};
-pub use operations::{Operation, note_observation, note_operation};
+pub use operations::Operation;
 pub(crate) use records::{Record, RecordKind, records_in};
-pub use values::Subject;
+pub use subject::Subject;
 pub(crate) use values::{
     ClusterFact, Level, LogFact, LogId, LogStep, MetadataChange, PartitionChange, ReplicaStep,
 };
 
+use crate::observation::Observation;
 use crate::plan::{Act, Fault};
 
 /// Notes that a fault of a plan begins.
@@ -50,6 +52,21 @@ pub fn note_act(world: &World, act: &Act) {
 pub fn note_repair(world: &World) {
     world.note("heal", "");
     world.describe(|| ClusterFact::Repair);
+}
+
+/// Notes an operation of `client` that is no observation.
+pub fn note_operation(client: &Node, text: &str, operation: Operation) {
+    client.note("op", digest(text.as_bytes()), || text.to_owned());
+    client
+        .world()
+        .describe(|| ClusterFact::Operation(operation));
+}
+
+/// Notes an observation that was made on `node`.
+pub fn note_observation(node: &Node, seen: &Observation) {
+    node.note("op", seen.digest(), || seen.to_string());
+    node.world()
+        .describe(|| ClusterFact::Operation(operations::operation_of(seen)));
 }
 
 /// Adds a whole sentence about what a program on `machine` does to the story of the run. `label`

@@ -1,10 +1,9 @@
 //! What the operations of clients and the results of audits are about.
 
 use milena_types::Offset;
-use milena_world::{Node, digest};
 use serde::{Deserialize, Serialize};
 
-use super::values::{ClusterFact, Subject};
+use super::subject::Subject;
 use crate::observation::{Awaited, Observation, OfMember, OfQueue, OfTransaction, RecordId};
 
 /// An operation of a client, or its result.
@@ -57,22 +56,7 @@ impl Operation {
     }
 }
 
-/// Notes an operation of `client` that is no observation.
-pub fn note_operation(client: &Node, text: &str, operation: Operation) {
-    client.note("op", digest(text.as_bytes()), || text.to_owned());
-    client
-        .world()
-        .describe(|| ClusterFact::Operation(operation));
-}
-
-/// Notes an observation that was made on `node`.
-pub fn note_observation(node: &Node, seen: &Observation) {
-    node.note("op", seen.digest(), || seen.to_string());
-    node.world()
-        .describe(|| ClusterFact::Operation(operation_of(seen)));
-}
-
-fn operation_of(seen: &Observation) -> Operation {
+pub(super) fn operation_of(seen: &Observation) -> Operation {
     let at = |offset: Option<Offset>| match seen.tp() {
         Some(tp) => Operation::on(tp, offset),
         None => Operation::default(),

@@ -8,7 +8,7 @@ use milena_wire::transaction_record::TransactionRecord;
 use milena_world::{digest, mix};
 use serde::{Deserialize, Serialize};
 
-use super::values::Subject;
+use super::subject::Subject;
 use crate::observation::Payload;
 
 /// The most characters of a key or a value in a name.

@@ -82,6 +82,7 @@ pub mod epochs;
 mod error;
 mod files;
 pub mod journal;
+mod lease;
 mod lifecycle;
 mod log;
 pub mod names;

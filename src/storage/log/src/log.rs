@@ -16,7 +16,7 @@ use crate::damage::Damaged;
 use crate::directory::submission::{Submission, Writer};
 use crate::epochs::LeaderEpochs;
 use crate::journal::format::Place;
-use crate::lifecycle::lease::PathLease;
+use crate::lease::PathLease;
 use crate::producers::Producers;
 use crate::read::readers::Readers;
 use crate::segment::Segment;

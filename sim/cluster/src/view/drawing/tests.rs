@@ -1,3 +1,5 @@
+//! The layout of drawings: lanes, wrapped labels and escaped text.
+
 use super::*;
 
 fn story_of(rows: impl IntoIterator<Item = (Shape, String)>) -> Story {

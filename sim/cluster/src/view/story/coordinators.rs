@@ -12,6 +12,7 @@ use milena_wire::messages::offset_commit_request::OffsetCommitRequest;
 use milena_wire::messages::offset_fetch_request::OffsetFetchRequest;
 use milena_wire::messages::share_acknowledge_request::ShareAcknowledgeRequest;
 use milena_wire::messages::share_fetch_request::ShareFetchRequest;
+use milena_wire::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest;
 use milena_wire::messages::sync_group_request::SyncGroupRequest;
 use milena_wire::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
 
@@ -65,6 +66,9 @@ impl Narrator<'_> {
         let told = match subject_of(exchange.api)? {
             Subject::Groups => self.of_group(exchange, errors.is_empty()),
             Subject::Transactions => self.of_transaction(exchange),
+            Subject::Queues if exchange.api == ApiKey::ShareGroupHeartbeat => {
+                self.of_worker(exchange)
+            }
             Subject::Queues => self.of_queue(exchange),
             _ => None,
         }?;
@@ -379,6 +383,41 @@ impl Narrator<'_> {
             }
             _ => return None,
         })
+    }
+
+    /// A heartbeat of a share group, if its member joins or gets an assignment.
+    fn of_worker(&self, exchange: &Exchange) -> Option<Told> {
+        let (request, response) = exchange.answered::<ShareGroupHeartbeatRequest>()?;
+        let is_join = request.member_epoch == 0;
+        if !is_join && response.assignment.is_none() {
+            return None;
+        }
+
+        let mut partitions = Vec::new();
+        for topic in response
+            .assignment
+            .iter()
+            .flat_map(|assignment| &assignment.topic_partitions)
+        {
+            let name = |index: &i32| self.partition_name("", topic.topic_id, *index);
+            partitions.extend(topic.partitions.iter().map(name));
+        }
+
+        let verb = if is_join {
+            "joins"
+        } else {
+            "sends a heartbeat to"
+        };
+        let told = Told::new(
+            format!("{verb} the share group “{}”", request.group_id),
+            "ShareGroupHeartbeat",
+        );
+        if partitions.is_empty() {
+            let reply = "gives it no partition. It can assign one only after the share coordinator has stored a state for it and this group";
+            return Some(told.answer(reply.to_owned(), "no partition"));
+        }
+        let partitions = list(partitions);
+        Some(told.answer(format!("gives it {partitions}"), partitions))
     }
 
     fn of_queue(&self, exchange: &Exchange) -> Option<Told> {

@@ -9,7 +9,7 @@
 //!    clean.
 //!
 //! It never changes a file of the log. It can be stopped between two reads, and ends with its log:
-//! it creates and removes its files only under the log's lease (`lifecycle::lease`).
+//! it creates and removes its files only under the log's lease (`lease.rs`).
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ use super::swap::NewSegment;
 use super::throttle::Throttle;
 use super::transactions::{Marker, Survey, Transactions};
 use super::{CleanRules, DirtySection, SegmentFacts, measure};
-use crate::lifecycle::lease::PathLease;
+use crate::lease::PathLease;
 use crate::names::{SegmentFile, join, segment_file};
 use crate::read::chain::{Chain, Link};
 use crate::read::walk::Walk;

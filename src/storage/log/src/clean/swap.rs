@@ -22,7 +22,7 @@ use milena_types::Offset;
 use super::error::CleanError;
 use crate::Log;
 use crate::audit::LogStep;
-use crate::lifecycle::lease::PathLease;
+use crate::lease::PathLease;
 use crate::names::{SegmentFile, join, segment_file};
 use crate::segment::index::IndexFiles;
 use crate::segment::remove::remove_segment;

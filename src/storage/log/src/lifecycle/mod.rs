@@ -3,4 +3,3 @@
 mod close;
 mod create;
 pub mod deletion;
-pub(crate) mod lease;
