@@ -221,7 +221,7 @@ fn an_output_never_replaces_the_input() {
         ["replay", "--html"],
         ["scenario", "--html"],
     ] {
-        let text = sim(&[command, path, option, path], 2);
+        let text = sim(&[command, path, option, path], 1);
         assert!(text.contains("is the input"), "{text}");
     }
     assert_eq!(std::fs::read_to_string(&file).unwrap(), RECREATED);

@@ -128,7 +128,8 @@ fn begins_a_chain(moment: &Moment) -> bool {
         && ["send", "fault", "heal", "scenario"].contains(&moment.kind.as_str())
 }
 
-/// Whether readers see it. Tasks, timers and random numbers are left out.
+/// Whether readers see it. Tasks, timers and random numbers are left out, and so are the log lines
+/// that only repeat the steps of a replica.
 pub(super) fn is_visible(moment: &Moment) -> bool {
-    moment.layer != Layer::Engine
+    moment.layer != Layer::Engine && moment.kind != "trace"
 }

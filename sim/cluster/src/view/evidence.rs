@@ -18,8 +18,9 @@ impl View {
         let mut events = BTreeSet::from_iter(self.last_faults(end));
 
         if let Some(observed) = (0..end).rfind(|index| self.moments[*index].layer == Layer::Story) {
-            events.extend(self.follow(observed));
+            events.insert(observed);
         }
+        events.extend(self.life_before_failure(end));
         events.into_iter().collect()
     }
 

@@ -175,7 +175,14 @@ fn of_cluster(moment: &mut Moment, fact: &ClusterFact, before: &[Moment]) {
 fn is_of_core(moment: &Moment) -> bool {
     matches!(
         moment.kind.as_str(),
-        "appended" | "durable" | "watermark" | "review" | "leads" | "stops-leading" | "follower"
+        "appended"
+            | "durable"
+            | "watermark"
+            | "review"
+            | "leads"
+            | "stops-leading"
+            | "follower"
+            | "trace"
     )
 }
 

@@ -38,7 +38,7 @@ impl View {
     }
 
     /// The life of the record of the operation at which the run has failed, if that has one.
-    fn life_before_failure(&self, failure: usize) -> Vec<usize> {
+    pub(super) fn life_before_failure(&self, failure: usize) -> Vec<usize> {
         let is_operation = |moment: &&Moment| moment.layer == Layer::Story;
         match self.moments[..failure].iter().rfind(is_operation) {
             Some(Moment {

@@ -86,7 +86,13 @@ fn weigh(drafts: &[Draft], focus: &Focus) -> Vec<(usize, f64)> {
         // What nodes do among themselves matters only if something has failed.
         let is_backstage = matches!(
             draft.kind,
-            "warning" | "state" | "role" | "unsynced files" | "rename" | "removal"
+            "warning"
+                | "state"
+                | "role"
+                | "unsynced files"
+                | "rename"
+                | "removal"
+                | "ShareGroupHeartbeat"
         ) || draft.subjects.contains(&Subject::Quorum);
         let is_hidden = is_backstage && focus.failure.is_none() && !draft.is_surprise;
         let is_in_totals = has_totals && draft.weight <= TURN && draft.rows.len() > 1;

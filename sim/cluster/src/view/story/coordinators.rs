@@ -98,9 +98,10 @@ impl Narrator<'_> {
         };
         let sentence = format!("{client} {}, and {node} {}.", told.request, told.reply);
 
-        let is_repeated = exchange.api == ApiKey::OffsetCommit
-            || exchange.api == ApiKey::OffsetFetch
-            || !errors.is_empty();
+        let is_repeated = matches!(
+            exchange.api,
+            ApiKey::OffsetCommit | ApiKey::OffsetFetch | ApiKey::ShareGroupHeartbeat
+        ) || !errors.is_empty();
         let draft = match is_repeated && uncommitted.is_none() {
             true => self.draft_once(kind, weight, sentence),
             false => Some(self.draft(kind, weight, sentence)),

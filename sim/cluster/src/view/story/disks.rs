@@ -23,7 +23,7 @@ impl Narrator<'_> {
         let label = match change {
             // The files that a run begins with are no fault.
             DiskChange::Overwritten(_) if event.at_ns == 0 => return,
-            DiskChange::Unstalled => return self.repair(format!("{disk} answers again")),
+            DiskChange::Unstalled => return self.repair(format!("{disk} works again")),
             DiskChange::Faulty(op, effect) => {
                 let operations = plural(*op);
                 match effect {

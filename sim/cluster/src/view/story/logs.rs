@@ -302,7 +302,7 @@ impl Narrator<'_> {
             };
             (
                 format!("{node} opens {title}, and finds {content}."),
-                format!("opens {title}"),
+                format!("opens {title}, and goes on at offset {end}"),
             )
         } else if end < replica.offsets.end {
             let mut sentence = format!("{node} truncates {title} at offset {end}");
