@@ -49,7 +49,7 @@ def test_a_file_in_the_other_language_is_recognised(tmp_path: Path) -> None:
 def test_the_practice_plan_loses_records_only_without_syncs(tmp_path: Path) -> None:
     failure = sim(tmp_path, "replay", PRACTICE, status=1)
     assert "acknowledged-lost broken" in failure
-    assert "machine=n" in failure
+    assert "n3 loses power. It has not synced" in failure
 
     (tmp_path / "synced.plan").write_text(PRACTICE.read_text().replace(" flush.messages=1000", ""))
     assert "nothing was broken" in sim(tmp_path, "replay", "synced.plan")

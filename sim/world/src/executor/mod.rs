@@ -19,7 +19,8 @@
 pub(crate) mod stepped;
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -51,9 +52,9 @@ struct Current {
 thread_local! {
     static CURRENT: RefCell<Option<Current>> = const { RefCell::new(None) };
     static LIVE_TIMERS: Cell<u64> = const { Cell::new(0) };
-    /// The timers that have not fired, by their deadline and their number.
-    static TIMERS: RefCell<BTreeMap<(u64, u64), Arc<TimerWaker>>> =
-        const { RefCell::new(BTreeMap::new()) };
+    /// The timers that have not fired. Unlike a tree, a heap does not allocate for them, which the
+    /// tests of costs would count against a node.
+    static TIMERS: RefCell<BinaryHeap<Reverse<Timer>>> = const { RefCell::new(BinaryHeap::new()) };
     static TIMERS_SET: Cell<u64> = const { Cell::new(0) };
     static LIVE_TASKS: Cell<u64> = const { Cell::new(0) };
     static SPAWNS: Cell<u32> = const { Cell::new(0) };
@@ -203,10 +204,39 @@ impl Wake for TimerWaker {
 /// Removes the first of [`TIMERS`], unless it is later than `at_ns`.
 fn take_timer_due_at(at_ns: u64) -> Option<Arc<TimerWaker>> {
     TIMERS.with_borrow_mut(|timers| {
-        let first = timers.first_entry()?;
-        (first.get().at_ns <= at_ns).then(|| first.remove())
+        let Reverse(first) = timers.peek()?;
+        if first.waker.at_ns > at_ns {
+            return None;
+        }
+        timers.pop().map(|Reverse(timer)| timer.waker)
     })
 }
+
+/// An entry of [`TIMERS`]. They are ordered by their deadline, and then by their number.
+struct Timer {
+    number: u64,
+    waker: Arc<TimerWaker>,
+}
+
+impl Ord for Timer {
+    fn cmp(&self, other: &Timer) -> std::cmp::Ordering {
+        (self.waker.at_ns, self.number).cmp(&(other.waker.at_ns, other.number))
+    }
+}
+
+impl PartialOrd for Timer {
+    fn partial_cmp(&self, other: &Timer) -> Option<std::cmp::Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Timer {
+    fn eq(&self, other: &Timer) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for Timer {}
 
 /// Ready at an exact moment of virtual time.
 pub(crate) struct Delay {
@@ -235,9 +265,11 @@ impl Delay {
         }
 
         with_current(|current| {
-            let number = TIMERS_SET.replace(TIMERS_SET.get() + 1);
-            TIMERS
-                .with_borrow_mut(|timers| timers.insert((self.at_ns, number), timer_waker.clone()));
+            let timer = Timer {
+                number: TIMERS_SET.replace(TIMERS_SET.get() + 1),
+                waker: timer_waker.clone(),
+            };
+            TIMERS.with_borrow_mut(|timers| timers.push(Reverse(timer)));
 
             let left = self.at_ns.saturating_sub(nanos(current.time.elapsed()));
             let at = current.time.now_instant() + Duration::from_nanos(left);

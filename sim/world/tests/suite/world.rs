@@ -7,7 +7,7 @@ use std::time::Duration;
 use milena_probe::{buggify, expensive, reachable, sometimes};
 use milena_runtime::{Lane, Runtime};
 use milena_types::Timestamp;
-use milena_world::{Failure, Options, Ratio, Salt, World, double_run, run, run_with, start};
+use milena_world::{FACT, Failure, Options, Ratio, Salt, World, double_run, run, run_with, start};
 
 use crate::idle_node;
 
@@ -305,7 +305,8 @@ fn seeds_differ_and_recording_changes_nothing() {
     let record = || run_with(Options::new(7, LIMIT).recorded(), race);
     let recorded = record();
     assert_eq!((plain.hash, plain.polls), (recorded.hash, recorded.polls));
-    assert_eq!(recorded.trace.len() as u64, plain.events);
+    let events = recorded.trace.iter().filter(|event| event.kind != FACT);
+    assert_eq!(events.count() as u64, plain.events);
     assert_eq!(recorded.trace.last().unwrap().hash, recorded.hash);
     assert_eq!(recorded.trace, record().trace);
 }
