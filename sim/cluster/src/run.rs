@@ -30,13 +30,7 @@ pub fn options_of(plan: &Plan, record: bool) -> Options {
 
 /// The rule that was broken: an oracle's id, or `panic`, `deadlock`, `time-limit` or `spin`.
 pub fn rule_of(failure: &Failure) -> &'static str {
-    match failure {
-        Failure::Oracle { oracle, .. } => oracle,
-        Failure::Panic { .. } => "panic",
-        Failure::Deadlock { .. } => "deadlock",
-        Failure::TimeLimit { .. } => "time-limit",
-        Failure::PollLimit { .. } => "spin",
-    }
+    failure.rule()
 }
 
 /// The message without the time and the rule.

@@ -8,7 +8,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde::{Deserialize, Serialize};
 
 use super::{Report, Request};
-use crate::run::{How, execute_until};
+use crate::run::{How, execute_past_failure, execute_until};
 
 /// The address space of a worker in bytes. A run that needs more has failed.
 const MEMORY_MAX: u64 = 4 << 30;
@@ -51,7 +51,6 @@ pub fn answer(request: &Request) -> Report {
 }
 
 fn answer_until(request: &Request, end: Option<Duration>) -> Report {
-    let end = end.unwrap_or(Duration::MAX);
     let plan = match request.to_plan() {
         Ok(plan) => plan,
         Err(problem) => return Report::of_dead(request, "plan", problem),
@@ -61,10 +60,15 @@ fn answer_until(request: &Request, end: Option<Duration>) -> Report {
         ..How::default()
     };
 
-    let outcome = execute_until(plan, &how, end);
+    let execute = |plan| match end {
+        None if request.goes_on => execute_past_failure(plan, &how),
+        _ => execute_until(plan, &how, end.unwrap_or(Duration::MAX)),
+    };
+
+    let outcome = execute(plan);
     let mut is_equal = true;
     if request.twice {
-        let again = execute_until(outcome.plan.clone(), &how, end);
+        let again = execute(outcome.plan.clone());
         is_equal = again.result == outcome.result && again.counts == outcome.counts;
     }
 

@@ -6,16 +6,21 @@ use clap::{Args, value_parser};
 use milena_bench::{BatchLimit, Options, ReadBack};
 use milena_client::Acks;
 use milena_config::Setting;
+use milena_sim_checks::lifetime;
 use milena_sim_cluster::span::span;
 use milena_world::DiskPrices;
+use serde_json::json;
 
 use super::Problem;
 use super::serve::setting;
 use crate::bench::{Experiment, Machines};
 use crate::plan::disks::DiskKind;
+use crate::plan_file::NODES_MAX;
 
 const MEGABYTE: u64 = 1_000_000;
 const TIME_MAX: Duration = Duration::from_secs(3_600);
+/// How many of the tasks that have slowed down most `--lifetime` prints.
+const SLOWEST_SHOWN: usize = 15;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -42,6 +47,9 @@ pub(super) struct Bench {
     /// Fail if all disks together hold more. Disks are in memory.
     #[arg(long, value_name = "MB", default_value_t = 2_000)]
     data_mb: u32,
+    /// Instead, measure the real CPU time of requests before and after the history of a lifetime.
+    #[arg(long, conflicts_with_all = ["duration", "warm_up", "pause", "LoadFlags"])]
+    lifetime: bool,
     /// Print JSON.
     #[arg(long)]
     json: bool,
@@ -124,6 +132,9 @@ struct LoadFlags {
 }
 
 pub(super) fn bench(bench: &Bench) -> Result<bool, Problem> {
+    if bench.lifetime {
+        return bench_lifetime(bench);
+    }
     if bench.duration.is_zero() {
         return Err("--duration must not be zero".into());
     }
@@ -144,6 +155,40 @@ pub(super) fn bench(bench: &Bench) -> Result<bool, Problem> {
         say!("Simulated, in virtual time and without CPU limits.\n\n{outcome}");
     }
     outcome.verdict()?;
+    Ok(true)
+}
+
+fn bench_lifetime(bench: &Bench) -> Result<bool, Problem> {
+    let nodes = bench.cluster.nodes;
+    if nodes > NODES_MAX {
+        return Err(format!("a lifetime has at most {NODES_MAX} nodes").into());
+    }
+    let measured = lifetime::measure_cpu(lifetime::draw(bench.seed, nodes))?;
+
+    if bench.json {
+        let rows = measured.iter().map(|growth| {
+            json!({
+                "step": growth.step,
+                "task": growth.task,
+                "cpu_us": growth.times.map(|time| time.as_micros() as u64),
+                "response_bytes": growth.response_bytes,
+            })
+        });
+        say!("{}", json!({ "steps": Vec::from_iter(rows) }));
+        return Ok(true);
+    }
+
+    say!("Real CPU time on this machine, in a new cluster and after its history.\n");
+    for growth in measured.iter().take(SLOWEST_SHOWN) {
+        let [before, after] = growth.times.map(|time| time.as_micros());
+        let [bytes_before, bytes_after] = growth.response_bytes;
+        say!(
+            "{before:>7} -> {after:>7} µs  `{}` for {}, with a response of {bytes_before} -> \
+             {bytes_after} bytes",
+            growth.task,
+            growth.step
+        );
+    }
     Ok(true)
 }
 

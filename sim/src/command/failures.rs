@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::output::ProgressBar;
 use super::program;
-use crate::campaign::{Report, save_failure};
+use crate::campaign::{FurtherFailure, Report, save_failure};
 use crate::plan::Plan;
 use crate::run::{How, execute};
 use crate::view::{Explanation, MESSAGE_CHARS_MAX, Story, brief, promise_of};
@@ -23,6 +23,7 @@ struct Failed {
     rule: String,
     fingerprint: String,
     message: String,
+    further: Vec<FurtherFailure>,
     file: PathBuf,
     /// The text of its plan.
     plan: String,
@@ -37,6 +38,7 @@ impl Failed {
             "rule": self.rule,
             "fingerprint": self.fingerprint,
             "message": self.message,
+            "further": self.further,
             "plan": self.file,
         })
     }
@@ -54,8 +56,14 @@ pub(super) struct Failures {
 
 fn describe(failed: &Failed) -> String {
     let sim = program();
+    let rules = Vec::from_iter(failed.further.iter().map(|further| further.rule.as_str()));
+    let further = if rules.is_empty() {
+        String::new()
+    } else {
+        format!("\n  and then {}", rules.join(", "))
+    };
     format!(
-        "seed {} broke {}: {}\n  {sim} replay {}",
+        "seed {} broke {}: {}{further}\n  {sim} replay {}",
         failed.seed,
         failed.rule,
         brief(&failed.message, MESSAGE_CHARS_MAX),
@@ -123,6 +131,7 @@ impl Failures {
             rule: broken.rule.clone(),
             fingerprint: broken.fingerprint.clone(),
             message: broken.message.clone(),
+            further: report.further.clone(),
             file,
             plan: broken.plan.clone(),
             events: report.events,
@@ -259,8 +268,15 @@ mod tests {
             message: "a gap".to_owned(),
             at: AT,
         };
+        let further = ["repeatable-read", "liveness"].map(|rule| FurtherFailure {
+            rule: rule.to_owned(),
+            message: format!("{rule} broken at 2s"),
+        });
         let reports = [
-            report(42, lost(17)),
+            Report {
+                further: further.to_vec(),
+                ..report(42, lost(17))
+            },
             report(3, Some(panic)),
             report(5, None),
             report(9, lost(2)),

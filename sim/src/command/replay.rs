@@ -15,11 +15,11 @@ use super::{Problem, commit, program};
 use crate::campaign::{self, Report};
 use crate::plan::drills::COMPARED;
 use crate::plan_file::SavedPlan;
-use crate::run::{How, Outcome, execute};
+use crate::run::{How, Outcome, execute_past_failure};
 use crate::scenario::{self, Scenario};
 use crate::view::{
-    About, Explanation, Filter, LINE_HEADER, Layer, LogLevels, Story, Telling, View, line,
-    page_with_story, step,
+    About, Explanation, Filter, LINE_HEADER, Layer, LogLevels, MESSAGE_CHARS_MAX, Story, Telling,
+    View, brief, line, page_with_story, step,
 };
 
 const EXAMPLES: &str = "\
@@ -254,7 +254,7 @@ fn replay_plan(replay: &Replay, saved: SavedPlan) -> Result<bool, Problem> {
         record: true,
         log: Some(Level::TRACE),
     };
-    let outcome = execute(saved.plan, &how);
+    let outcome = execute_past_failure(saved.plan, &how);
     let replayed = Replayed {
         text: outcome.plan.to_string(),
         result: &outcome.result,
@@ -440,6 +440,10 @@ fn footer(
     options: &str,
     out: &mut impl Write,
 ) -> std::io::Result<()> {
+    for failure in &run.result.further_failures {
+        let message = brief(&failure.to_string(), MESSAGE_CHARS_MAX);
+        writeln!(out, "and then {message}")?;
+    }
     writeln!(out, "# {}", replay.command())?;
     writeln!(out, "# add {options}")?;
     if run.has_passed {

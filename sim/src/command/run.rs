@@ -105,6 +105,7 @@ pub(super) fn run_and_watch(run: &Run, watch: &mut dyn FnMut(&Report)) -> Result
     let work = (0..run.seeds).map(|number| Request {
         only: run.only.clone(),
         twice: run.twice,
+        goes_on: true,
         ..drawing.request(run.from.wrapping_add(number))
     });
     pool.run(work, |_, report| {
@@ -206,6 +207,7 @@ fn result(report: &Report, drawing: Drawing) -> Value {
         "longest_stall_ms": report.longest_stall_ms,
         "unexplained_stall_ms": report.least_explained.as_ref().map_or(0, |(ms, _)| *ms),
         "rule": report.broken.as_ref().map(|broken| &broken.rule),
+        "further_rules": Vec::from_iter(report.further.iter().map(|further| &further.rule)),
     })
 }
 

@@ -21,3 +21,15 @@ fn a_line_that_would_be_ignored_is_refused() {
         assert!(error.contains(reason), "{error}");
     }
 }
+
+#[test]
+fn the_benchmark_measures_requests_before_and_after_the_history() {
+    let text = sim(&["bench", "--lifetime", "--seed=5", "--json"], 0);
+    let report: serde_json::Value = serde_json::from_str(&text).unwrap();
+    let steps = report["steps"].as_array().unwrap();
+
+    let has_grown = |step: &serde_json::Value| {
+        step["response_bytes"][1].as_u64() > step["response_bytes"][0].as_u64()
+    };
+    assert!(steps.iter().any(has_grown), "{text}");
+}

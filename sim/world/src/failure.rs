@@ -46,6 +46,25 @@ pub enum Failure {
     },
 }
 
+impl Failure {
+    /// The rule that was broken: an oracle's id, or `panic`, `deadlock`, `time-limit` or `spin`.
+    pub fn rule(&self) -> &'static str {
+        match self {
+            Failure::Oracle { oracle, .. } => oracle,
+            Failure::Panic { .. } => "panic",
+            Failure::Deadlock { .. } => "deadlock",
+            Failure::TimeLimit { .. } => "time-limit",
+            Failure::PollLimit { .. } => "spin",
+        }
+    }
+
+    /// Whether no run can go on after it. A panic leaves its process in a state that production
+    /// never has.
+    pub(crate) fn is_final(&self) -> bool {
+        !matches!(self, Failure::Oracle { .. })
+    }
+}
+
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

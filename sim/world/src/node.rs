@@ -94,6 +94,7 @@ impl World {
     pub(crate) fn end(&self) {
         let mut state = self.lock();
         state.over = true;
+        state.halted.drain(..).for_each(Waker::wake);
 
         // A `Start` may own files and sockets, which lock the world when they are dropped.
         let mut starts = Vec::new();
@@ -108,7 +109,9 @@ impl World {
 
         let waiting = state.net.end();
         let at_end = std::mem::take(&mut state.at_end);
+        let never_run = std::mem::take(&mut state.before_going_on);
         drop(state);
+        drop(never_run);
         destroy(tasks);
         drop(starts);
         drop(waiting);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use crate::entropy::{Salt, derive};
@@ -45,8 +45,11 @@ pub struct RunResult<T = ()> {
     pub net: NetStats,
     /// What happened to all nodes.
     pub nodes: NodeStats,
-    /// Why it failed, if it did.
+    /// Why it failed, if it did. All other fields but the next tell of the run up to this failure.
     pub failure: Option<Failure>,
+    /// The first failure of each other rule that broke in the same turn, or within
+    /// [`Options::polls_after_failure`].
+    pub further_failures: Vec<Failure>,
     /// All events, if they were recorded.
     pub trace: Vec<Event>,
 }
@@ -90,44 +93,65 @@ where
         let world = World::new(options.clone());
         hook::install(&world);
 
-        let driver = Driver {
+        let mut driver = Driver {
             world: world.clone(),
             future: Some(Box::pin(driver(world.clone()))),
             watchdog: Delay::until(nanos(options.limit)),
         };
-        let value = driver.await;
+        let value = (&mut driver).await;
 
-        let result = finish(&world, value);
+        let has_work_left = value.is_none();
+        let mut result = take_result(&world, value);
+        if has_work_left && go_on(&world) {
+            (&mut driver).await;
+        }
+        result.further_failures = world.lock().further_failures.clone();
+
+        drop(driver);
+        world.end();
         hook::remove();
         result
     })
 }
 
-/// Collects the result, then drops the world while time stands still.
-fn finish<T>(world: &World, value: Option<T>) -> RunResult<T> {
-    let result = {
-        let mut state = world.lock();
-        let value = if state.failure.is_none() { value } else { None };
-        let (marks, buggified) = state.marks.take();
-        RunResult {
-            seed: state.options.seed,
-            value,
-            hash: state.trace.hash(),
-            events: state.trace.events(),
-            polls: state.trace.polls(),
-            simulated: Duration::from_nanos(now_ns()),
-            marks,
-            buggified,
-            disk: state.disk_stats(),
-            net: state.net.stats.clone(),
-            nodes: state.node_stats(),
-            failure: state.failure.clone(),
-            trace: state.trace.take_list(),
-        }
-    };
+/// The result of the run up to now. No events are recorded afterwards.
+fn take_result<T>(world: &World, value: Option<T>) -> RunResult<T> {
+    let mut state = world.lock();
+    let value = if state.failure.is_none() { value } else { None };
+    let (marks, buggified) = state.marks.take();
+    RunResult {
+        seed: state.options.seed,
+        value,
+        hash: state.trace.hash(),
+        events: state.trace.events(),
+        polls: state.trace.polls(),
+        simulated: Duration::from_nanos(now_ns()),
+        marks,
+        buggified,
+        disk: state.disk_stats(),
+        net: state.net.stats.clone(),
+        nodes: state.node_stats(),
+        failure: state.failure.clone(),
+        further_failures: Vec::new(),
+        trace: state.trace.take_list(),
+    }
+}
 
-    world.end();
-    result
+/// Lets the tasks of a failed run go on. False if its options or its failure do not allow that.
+fn go_on(world: &World) -> bool {
+    let mut state = world.lock();
+    let polls = state.options.polls_after_failure;
+    if polls == 0 || state.failures().any(Failure::is_final) {
+        return false;
+    }
+
+    state.goes_on_until = state.trace.polls().saturating_add(polls);
+    state.halted.drain(..).for_each(Waker::wake);
+    let keepers = std::mem::take(&mut state.before_going_on);
+    drop(state);
+
+    keepers.into_iter().for_each(|keep| keep());
+    true
 }
 
 /// The driver's future, which also ends a run that failed.
@@ -144,7 +168,7 @@ impl<T> Future for Driver<T> {
         let this = self.get_mut();
         {
             let mut state = this.world.lock();
-            if state.failure.is_some() {
+            if state.is_halted() {
                 return Poll::Ready(None);
             }
 
@@ -173,7 +197,7 @@ impl<T> Future for Driver<T> {
             return Poll::Ready(None);
         }
 
-        if this.world.lock().failure.is_some() {
+        if this.world.lock().is_halted() {
             Poll::Ready(None)
         } else {
             Poll::Pending

@@ -50,7 +50,12 @@ impl Polled {
         if !state.alive(self.node, self.incarnation) {
             return Turn::Gone;
         }
-        if state.failure.is_some() || state.over {
+        if state.over {
+            return Turn::Wait;
+        }
+        if state.is_halted() {
+            state.halted.push(cx.waker().clone());
+            state.wake_driver();
             return Turn::Wait;
         }
         if state.nodes[self.node].paused {

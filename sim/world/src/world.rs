@@ -61,7 +61,8 @@ impl World {
         }
     }
 
-    /// Ends the run as failed: `oracle` names the broken rule. Only the first failure counts.
+    /// Fails the run: `oracle` names the broken rule. The run ends, unless it has
+    /// [`Options::polls_after_failure`].
     pub fn fail(&self, oracle: &'static str, message: impl Display) {
         let at = self.now();
         self.lock().fail(Failure::Oracle {
@@ -71,10 +72,9 @@ impl World {
         });
     }
 
-    /// From now on a failure is only in the result, and not in the events or the hash. It is for a
-    /// last verdict on what differs from run to run, such as [`crate::cpu_times`].
-    pub fn keep_failures_out_of_trace(&self) {
-        self.lock().traces_failures = false;
+    /// Runs `keep` if the run goes on after its first failure, at the moment when its result is taken.
+    pub fn before_going_on(&self, keep: impl FnOnce() + Send + 'static) {
+        self.lock().before_going_on.push(Box::new(keep));
     }
 
     /// Notes an event of the driver in the trace.

@@ -1,12 +1,10 @@
 //! Plays a history at two sizes, and compares what the nodes spend and hold after each.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use milena_world::{Salt, cpu_times};
+use milena_world::Salt;
 
 use super::costs::{Costs, Footprint, SCALE};
-use super::cpu::{self, Timing};
 use super::lines::{Lifetime, Repeated};
 use super::nodes::{Fallible, Nodes};
 use super::users::{Step, Users};
@@ -14,7 +12,7 @@ use crate::oracle::direct::{MEMORY, RECOVERY_COST, REQUEST_COST};
 use crate::plan::Last;
 
 /// How often the small history has each of its entries.
-const SMALL: u64 = 30;
+pub(super) const SMALL: u64 = 30;
 /// How often a step is tried again before it counts as expensive. Nodes also do other things, such as
 /// expiring the sessions of the history.
 const RETRIES: usize = 20;
@@ -22,8 +20,6 @@ const RETRIES: usize = 20;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Time for the work that follows a response.
 const AFTERMATH: Duration = Duration::from_millis(20);
-/// How often the CPU time of each step is measured, before and after the history.
-const TIMED_ROUNDS: usize = 3;
 const FAILOVER: &str = "a failover";
 
 /// What one step has cost.
@@ -38,14 +34,8 @@ struct Measurement {
     recoveries: Vec<(&'static str, Costs)>,
 }
 
-/// Returns the verdict on CPU times, on which the run must not act before its end.
-pub(super) async fn check(
-    nodes: &Nodes,
-    users: &Users,
-    lifetime: &Lifetime,
-) -> Fallible<Result<(), String>> {
+pub(super) async fn check(nodes: &Nodes, users: &Users, lifetime: &Lifetime) -> Fallible {
     users.do_everything().await?;
-    let young = time_steps(nodes, users).await?;
     let empty = measure(nodes, users, lifetime.restart).await?;
 
     // Nobody lists which requests create something. Those that leave nothing are not repeated.
@@ -74,7 +64,6 @@ pub(super) async fn check(
     for (step, small_sample) in samples {
         check_step(nodes, users, step, &small_sample).await?;
     }
-    let old = time_steps(nodes, users).await?;
     let large = measure(nodes, users, lifetime.restart).await?;
 
     for (index, (what, without_history)) in empty.recoveries.into_iter().enumerate() {
@@ -100,34 +89,10 @@ pub(super) async fn check(
         .footprint
         .is_linear(&empty.footprint, &small.footprint);
     nodes.judge.check(&MEMORY, verdict);
-    Ok(cpu::compare(&young, &old))
+    Ok(())
 }
 
-/// The steps take turns, so that a busy moment of the machine does not spoil all samples of one.
-/// Their order changes, or else the work that one step puts off would always fall into the same other.
-async fn time_steps(nodes: &Nodes, users: &Users) -> Fallible<Vec<Timing>> {
-    let world = &nodes.cluster.world;
-    let mut steps = Vec::from_iter(Step::all().into_iter().enumerate());
-    let mut timings = BTreeMap::<usize, Timing>::new();
-    for _ in 0..TIMED_ROUNDS {
-        steps.sort_by_cached_key(|_| world.random(Salt::Workload).below(u64::MAX));
-        for &(index, step) in &steps {
-            let (response_bytes, tasks) = cpu_times(perform(nodes, users, step)).await;
-            let timing = Timing {
-                step: step.to_string(),
-                response_bytes: response_bytes?,
-                tasks,
-            };
-            let earlier = timings.entry(index);
-            earlier
-                .and_modify(|it| it.keep_least(&timing))
-                .or_insert(timing);
-        }
-    }
-    Ok(timings.into_values().collect())
-}
-
-async fn repeat(users: &Users, history: &[Repeated], times: u64) -> Fallible {
+pub(super) async fn repeat(users: &Users, history: &[Repeated], times: u64) -> Fallible {
     for turn in 0..times as usize {
         for &entry in history {
             users.perform(Step::of(entry, turn)).await?;
@@ -186,7 +151,7 @@ async fn sample(nodes: &Nodes, users: &Users, step: Step) -> Fallible<Sample> {
 }
 
 /// Performs `step`, and waits for the work that follows it. Returns the size of its responses.
-async fn perform(nodes: &Nodes, users: &Users, step: Step) -> Fallible<usize> {
+pub(super) async fn perform(nodes: &Nodes, users: &Users, step: Step) -> Fallible<usize> {
     let response_bytes = users.perform(step).await?;
     nodes.cluster.world.sleep(AFTERMATH).await;
     Ok(response_bytes)

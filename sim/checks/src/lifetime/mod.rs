@@ -14,13 +14,14 @@ mod users;
 
 use milena_world::World;
 
+pub use cpu::{CpuGrowth, measure_cpu};
 pub(crate) use lines::read_act;
 pub use lines::{draw, kinds};
 
 use crate::cluster::Cluster;
 use crate::observation::Observation;
 use crate::oracle::Judge;
-use crate::oracle::direct::{LEFTOVERS, REQUEST_COST};
+use crate::oracle::direct::LEFTOVERS;
 use crate::plan::Plan;
 use crate::workload::RunContext;
 use costs::Footprint;
@@ -45,7 +46,7 @@ async fn live(context: &RunContext, lifetime: &Lifetime) -> Fallible {
     let new = empty(&nodes, &users).await?;
 
     users.create_topics().await?;
-    let cpu_verdict = growth::check(&nodes, &users, lifetime).await?;
+    growth::check(&nodes, &users, lifetime).await?;
     ageing::check(&nodes, &users, &lifetime.skips).await?;
 
     if context.cluster.node.incarnation() == 1 {
@@ -53,10 +54,6 @@ async fn live(context: &RunContext, lifetime: &Lifetime) -> Fallible {
     }
     let old = empty(&nodes, &users).await?;
     context.judge.check(&LEFTOVERS, old.returns_to(&new));
-
-    // This comes last, so that the events and the hash are the same whatever the verdict is.
-    context.cluster.world.keep_failures_out_of_trace();
-    context.judge.check(&REQUEST_COST, cpu_verdict);
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-//! The judge passes every observation to the oracles, fails the run at the first broken rule, and
+//! The judge passes every observation to the oracles, fails the run for each broken rule, and
 //! counts what was checked.
 
 use std::any::Any;
@@ -237,7 +237,7 @@ impl Judge {
                 let mut counts = judge.counts.lock().unwrap_or_else(PoisonError::into_inner);
                 let time = judge.world.now();
                 let broken = judge.with(|state| state.audit(&audit, time, &mut counts));
-                if let Some((rule, message)) = broken {
+                for (rule, message) in broken {
                     judge
                         .world
                         .fail(rule.id, format!("on {}, {message}", node.name()));
@@ -275,7 +275,7 @@ impl Judge {
         counts.count(seen);
         let broken = self.with(|state| state.observe(node, seen, &mut counts));
         drop(counts);
-        if let Some((rule, message)) = broken {
+        for (rule, message) in broken {
             self.world.fail(rule.id, message);
         }
     }
@@ -288,12 +288,7 @@ impl Observer for Judge {
 }
 
 impl State {
-    fn audit(
-        &mut self,
-        audit: &Audit,
-        time: Duration,
-        counts: &mut Counts,
-    ) -> Option<(Rule, String)> {
+    fn audit(&mut self, audit: &Audit, time: Duration, counts: &mut Counts) -> Vec<(Rule, String)> {
         if let Some((name, LogDelay(delay))) = audit.of::<TopicPartition, LogDelay>() {
             self.delayed_logs.push(DelayedLog {
                 name: name.clone(),
@@ -304,26 +299,26 @@ impl State {
 
         let mut verdicts = Verdicts::default();
         self.model.audit(audit, time, &mut verdicts);
-        let mut first = self.count(verdicts, counts);
+        let mut broken = self.count(verdicts, counts);
 
         for index in &self.auditors {
             let (rule, oracle) = &mut self.oracles[*index];
             if let Some(result) = oracle.audit(audit) {
-                first = first.or(counts.count_check(rule, result, self.only.as_deref()));
+                broken.extend(counts.count_check(rule, result, self.only.as_deref()));
             }
         }
-        first
+        broken
     }
 
-    /// Counts the checks of the model, and returns the first broken rule.
-    fn count(&self, verdicts: Verdicts, counts: &mut Counts) -> Option<(Rule, String)> {
-        let mut first = None;
+    /// Counts the checks of the model, and returns the broken rules.
+    fn count(&self, verdicts: Verdicts, counts: &mut Counts) -> Vec<(Rule, String)> {
+        let mut broken = Vec::new();
         for (rule, result) in verdicts.0 {
             if self.in_force.contains(rule.id) {
-                first = first.or(counts.count_check(rule, result, self.only.as_deref()));
+                broken.extend(counts.count_check(rule, result, self.only.as_deref()));
             }
         }
-        first
+        broken
     }
 
     fn observe(
@@ -331,11 +326,11 @@ impl State {
         node: &Node,
         seen: &Observation,
         counts: &mut Counts,
-    ) -> Option<(Rule, String)> {
+    ) -> Vec<(Rule, String)> {
         self.tick += 1;
         let mut verdicts = Verdicts::default();
         self.model.observe(node.index(), seen, &mut verdicts);
-        let mut first = self.count(verdicts, counts);
+        let mut broken = self.count(verdicts, counts);
 
         let may_lose = seen
             .tp()
@@ -349,10 +344,10 @@ impl State {
             }
 
             let result = oracle.observe(seen, self.tick);
-            first = first.or(counts.count_check(rule, result, self.only.as_deref()));
+            broken.extend(counts.count_check(rule, result, self.only.as_deref()));
         }
 
-        first
+        broken
     }
 }
 

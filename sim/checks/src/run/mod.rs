@@ -20,12 +20,12 @@ mod timed_lines;
 mod transactions;
 mod wait;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use milena_sim_cluster::run::{options_of, rule_of};
 use milena_sim_sites::{Drill, Starter, Watch};
-use milena_world::{RunResult, World, run_with};
+use milena_world::{Options, RunResult, World, run_with};
 
 use crate::lifetime;
 use crate::logs::keep_logs;
@@ -34,6 +34,9 @@ use crate::plan::Plan;
 use crate::workload::add_omitted_numbers;
 pub use judged::{start_judged, watch_with_model};
 pub use script::{ScriptedRun, execute_script};
+
+/// A run that has failed goes on for at most this many polls, which is more than most whole runs have.
+const POLLS_AFTER_FAILURE: u64 = 300_000;
 
 /// Options for running a plan.
 #[derive(Clone, Debug, Default)]
@@ -71,29 +74,52 @@ pub fn execute(plan: Plan, how: &How) -> Outcome {
 
 /// As [`execute`], but a run that lasts until the virtual time `end` fails there with `time-limit`.
 /// Its events until then are those of the whole run.
-pub fn execute_until(mut plan: Plan, how: &How, end: Duration) -> Outcome {
-    plan.acts.iter_mut().for_each(add_omitted_numbers);
-
+pub fn execute_until(plan: Plan, how: &How, end: Duration) -> Outcome {
     let mut options = options_of(&plan, how.record);
     options.limit = options.limit.min(end);
+    execute_in(options, plan, how)
+}
+
+/// As [`execute`], but a run that has broken a rule goes on for a while, to see which other rules
+/// break. The outcome differs only in [`RunResult::further_failures`].
+pub fn execute_past_failure(plan: Plan, how: &How) -> Outcome {
+    let options = Options {
+        polls_after_failure: POLLS_AFTER_FAILURE,
+        ..options_of(&plan, how.record)
+    };
+    execute_in(options, plan, how)
+}
+
+fn execute_in(options: Options, mut plan: Plan, how: &How) -> Outcome {
+    plan.acts.iter_mut().for_each(add_omitted_numbers);
 
     let counts = Arc::new(Mutex::new(Counts::default()));
+    let counts_at_failure = Arc::new(OnceLock::new());
     let result = {
         let plan = plan.clone();
         let how = how.clone();
         let counts = counts.clone();
-        run_with(options, move |world| drive(world, plan, how, counts))
+        let kept = counts_at_failure.clone();
+        run_with(options, move |world| {
+            let so_far = counts.clone();
+            world.before_going_on(move || drop(kept.set(copy_of(&so_far))));
+            drive(world, plan, how, counts)
+        })
     };
 
-    let counts = counts
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner)
-        .clone();
+    let counts = counts_at_failure.get_or_init(|| copy_of(&counts)).clone();
     Outcome {
         plan,
         result,
         counts,
     }
+}
+
+fn copy_of(counts: &Mutex<Counts>) -> Counts {
+    counts
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .clone()
 }
 
 /// The driver of the world in which `plan` runs.

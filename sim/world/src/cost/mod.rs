@@ -103,7 +103,8 @@ pub(crate) fn of_node(node: usize, running: Option<u64>) -> BTreeMap<&'static st
 /// Awaits `work`, and also returns the real CPU time that tasks have spent meanwhile, by name.
 /// It covers the nodes that [count costs](crate::Node::count_costs), and is zero except on Linux.
 ///
-/// The times differ from run to run, so nothing that the run does may depend on them.
+/// The times differ from run to run, so they are for benchmarks: no event and no verdict may depend
+/// on them.
 pub async fn cpu_times<T>(work: impl Future<Output = T>) -> (T, BTreeMap<&'static str, Duration>) {
     with_ledger(|ledger| {
         ledger.stopwatch = Some(Stopwatch {

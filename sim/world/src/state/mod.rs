@@ -39,9 +39,16 @@ pub(crate) struct State {
     pub(crate) net: Net,
     pub(crate) buckets: BTreeMap<String, BucketState>,
     pub(crate) marks: Marks,
+    /// The first failure.
     pub(crate) failure: Option<Failure>,
-    /// Whether a failure is an event, and so part of the hash.
-    pub(crate) traces_failures: bool,
+    /// The first failure of each other rule.
+    pub(crate) further_failures: Vec<Failure>,
+    /// The number of polls up to which the run goes on although it has failed.
+    pub(crate) goes_on_until: u64,
+    /// The tasks that were ready while the run was [halted](State::is_halted).
+    pub(crate) halted: Vec<Waker>,
+    /// What runs before the run goes on after its first failure.
+    pub(crate) before_going_on: Vec<Box<dyn FnOnce() + Send>>,
     /// The run has ended, and nothing changes its result any more.
     pub(crate) over: bool,
     /// What runs when the world ends.
@@ -80,7 +87,10 @@ impl State {
             net: Net::default(),
             buckets: BTreeMap::new(),
             failure: None,
-            traces_failures: true,
+            further_failures: Vec::new(),
+            goes_on_until: 0,
+            halted: Vec::new(),
+            before_going_on: Vec::new(),
             over: false,
             at_end: Vec::new(),
             driver: None,
@@ -120,18 +130,40 @@ impl State {
         }
     }
 
-    /// Records the run's first failure and wakes the driver, which ends the run.
+    /// Records a failure, unless its rule is broken already. The first one halts the run.
     pub(crate) fn fail(&mut self, failure: Failure) {
-        if self.failure.is_some() || self.over {
+        if self.over {
             return;
         }
+        if failure.is_final() {
+            self.goes_on_until = 0;
+        }
 
-        if self.traces_failures {
+        if self.failure.is_none() {
             let text = failure.to_string();
             self.note(DRIVER, "failure", &[digest(text.as_bytes())], || text);
             self.describe(|| WorldFact::Failed);
+            self.failure = Some(failure);
+        } else if self.failures().all(|known| known.rule() != failure.rule()) {
+            self.further_failures.push(failure);
         }
-        self.failure = Some(failure);
+
+        if self.is_halted() {
+            self.wake_driver();
+        }
+    }
+
+    /// The first failure, and then the further ones.
+    pub(crate) fn failures(&self) -> impl Iterator<Item = &Failure> {
+        self.failure.iter().chain(&self.further_failures)
+    }
+
+    /// Whether no task may run, because the run has failed and does not go on.
+    pub(crate) fn is_halted(&self) -> bool {
+        self.failure.is_some() && self.trace.polls() >= self.goes_on_until
+    }
+
+    pub(crate) fn wake_driver(&mut self) {
         if let Some(driver) = self.driver.take() {
             driver.wake();
         }

@@ -65,24 +65,21 @@ fn counts_repeat_and_do_not_change_the_run() {
 }
 
 #[test]
-fn a_verdict_on_cpu_times_does_not_change_the_run() {
-    let simulate = |is_judged: bool| {
+fn measuring_cpu_times_does_not_change_the_run() {
+    let simulate = |is_timed: bool| {
         run(0, MINUTE, move |world| async move {
             let node = world.node("a");
             node.count_costs();
             node.boot_idle();
-            if !is_judged {
+            if !is_timed {
                 return drop(node.run(copy).await);
             }
 
             let (_, times) = cpu_times(node.run(copy)).await;
-            world.keep_failures_out_of_trace();
-            world.fail("cpu", format!("{:?}", times["run"]));
+            assert!(times.contains_key("run"));
         })
     };
-    let judged = simulate(true);
-    assert!(matches!(judged.failure, Some(Failure::Oracle { .. })));
-    assert_eq!(judged.hash, simulate(false).hash);
+    assert_eq!(simulate(true), simulate(false));
 }
 
 #[test]

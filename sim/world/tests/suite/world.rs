@@ -14,6 +14,67 @@ use crate::idle_node;
 const LIMIT: Duration = Duration::from_secs(1000);
 const SECOND: Duration = Duration::from_secs(1);
 
+/// A run in which a task breaks `first` and `second` in turn, once a second and for ever. The driver
+/// breaks `last` after a hundred seconds.
+fn failing_run(polls_after_failure: u64) -> milena_world::RunResult {
+    let options = Options {
+        polls_after_failure,
+        ..Options::new(1, LIMIT).recorded()
+    };
+    run_with(options, |world| async move {
+        let node = world.node("a");
+        node.boot_idle();
+        let judge = world.clone();
+        node.spawn("breaker", async move {
+            for rule in ["first", "second"].into_iter().cycle() {
+                judge.sleep(SECOND).await;
+                judge.fail(rule, "broken");
+            }
+        });
+
+        world.sleep(SECOND * 100).await;
+        world.fail("last", "broken");
+    })
+}
+
+fn further_rules(result: &milena_world::RunResult) -> Vec<&'static str> {
+    result.further_failures.iter().map(Failure::rule).collect()
+}
+
+#[test]
+fn a_failed_run_goes_on_for_a_bounded_time_and_names_each_rule_once() {
+    assert_eq!(further_rules(&failing_run(0)), [""; 0]);
+    assert_eq!(further_rules(&failing_run(10)), ["second"]);
+    assert_eq!(further_rules(&failing_run(1_000)), ["second", "last"]);
+}
+
+#[test]
+fn going_on_changes_nothing_else_in_the_result() {
+    let mut result = failing_run(1_000);
+    result.further_failures.clear();
+    assert_eq!(result.failure.as_ref().map(Failure::rule), Some("first"));
+    assert_eq!(result, failing_run(0));
+}
+
+#[test]
+fn a_panic_ends_a_run_that_goes_on() {
+    let options = Options {
+        polls_after_failure: 1_000,
+        ..Options::new(1, LIMIT)
+    };
+    let result = run_with(options, |world| async move {
+        world.fail("first", "broken");
+        world.sleep(SECOND).await;
+
+        let node = world.node("a");
+        node.boot_idle();
+        node.spawn("panics", async { panic!("no more") });
+        world.sleep(SECOND).await;
+        world.fail("last", "broken");
+    });
+    assert_eq!(further_rules(&result), ["panic"]);
+}
+
 #[test]
 fn a_panic_in_any_task_fails_the_run_and_not_the_process() {
     let result = run(1, LIMIT, |world| async move {
