@@ -12,7 +12,7 @@ import pytest
 from harness import programs
 from harness.browser import Browser, expect
 from harness.cluster import Cluster
-from harness.lab import Lab, run
+from harness.lab import Lab, Settings, free_port, run
 from harness.waiting import until, until_equal
 
 
@@ -124,6 +124,20 @@ def test_the_cordon_of_a_stopped_broker_is_lifted_as_drain_says(lab: Lab) -> Non
     cluster.milena("topic", "create", "orders", "--replication-factor", "3")
     with pytest.raises(AssertionError, match="milena: .*99"):
         cluster.milena(*lift.replace("3", "99").split())
+
+
+def test_a_broker_that_is_gone_but_still_listed_can_be_drained(lab: Lab) -> None:
+    timeouts = {"broker.session.timeout.ms": 3000, "broker.heartbeat.interval.ms": 500}
+
+    def unreachable(cluster: Cluster, node: int) -> Settings:
+        listeners = f"PLAINTEXT://{cluster.addresses[f'client{node}']}"
+        advertised = f"PLAINTEXT://127.0.0.1:{free_port()}"
+        return {**timeouts, "process.roles": "broker", "listeners": listeners, "advertised.listeners": advertised}
+
+    cluster = Cluster(lab, 1, settings=timeouts)
+    cluster.add_node(2, unreachable)
+    cluster.nodes[2].freeze()
+    assert "broker 2 holds nothing" in cluster.milena("cluster", "drain", "2", "--wait")
 
 
 def test_a_feature_level_changes_only_with_execute(cluster: Cluster) -> None:

@@ -6,9 +6,11 @@ use milena_client::{Client, ClientError, Configured};
 use milena_history::{Answer, Question};
 use milena_metadata::BrokerCondition;
 use milena_placement_rules::Broker;
+use milena_runtime::select;
 use milena_types::NodeId;
 
 use crate::error::Error;
+use crate::moves::POLL_INTERVAL;
 
 /// The log directories of a broker that get no new partitions (KIP-1066).
 pub const CORDONED: &str = "cordoned.log.dirs";
@@ -25,6 +27,14 @@ pub struct Brokers {
     pub sidelined: BTreeSet<NodeId>,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum State {
+    Open,
+    Cordoned,
+    Sidelined,
+    Fenced,
+}
+
 /// Asks the cluster and each running broker.
 pub async fn survey(client: &Client) -> Result<Brokers, Error> {
     let registered = client.registered_brokers().await?;
@@ -37,22 +47,24 @@ pub async fn survey(client: &Client) -> Result<Brokers, Error> {
         let sick = conditions
             .iter()
             .find(|known| known.broker == broker.id.get() && known.sickness.is_some());
-        if !broker.is_fenced {
+        let state = match sick {
+            _ if broker.is_fenced => State::Fenced,
             // A sick broker may never answer.
-            let is_cordoned = match sick {
-                Some(condition) => Ok(condition.is_cordoned),
-                None => is_cordoned(client, broker.id).await,
-            };
-            if is_cordoned.map_err(|error| Error::at_broker(broker.id, error))? {
-                cordoned.insert(broker.id);
-            } else if sick.is_some() {
-                sidelined.insert(broker.id);
-            }
-        }
+            Some(condition) if condition.is_cordoned => State::Cordoned,
+            Some(_) => State::Sidelined,
+            None => ask(client, broker.id)
+                .await
+                .map_err(|error| Error::at_broker(broker.id, error))?,
+        };
 
+        if state == State::Cordoned {
+            cordoned.insert(broker.id);
+        } else if state == State::Sidelined {
+            sidelined.insert(broker.id);
+        }
         all.push(Broker {
             id: broker.id,
-            is_open: !broker.is_fenced && !cordoned.contains(&broker.id) && sick.is_none(),
+            is_open: state == State::Open,
             rack: broker.rack,
         });
     }
@@ -76,6 +88,29 @@ pub async fn conditions(client: &Client) -> Result<Vec<BrokerCondition>, ClientE
     let answer = Answer::<BrokerCondition>::from_result(result)
         .map_err(|_| ClientError::Incomplete("asking for the health of brokers".to_owned()))?;
     Ok(answer.map(|answer| answer.items).unwrap_or_default())
+}
+
+/// Asks a broker that was listed as running. It may have stopped just before, and then the answer
+/// comes from the controller, which fences it.
+async fn ask(client: &Client, broker: NodeId) -> Result<State, ClientError> {
+    select! {
+        is_cordoned = is_cordoned(client, broker) => {
+            Ok(if is_cordoned? { State::Cordoned } else { State::Open })
+        }
+        fenced = until_fenced(client, broker) => fenced.map(|()| State::Fenced),
+    }
+}
+
+async fn until_fenced(client: &Client, broker: NodeId) -> Result<(), ClientError> {
+    loop {
+        client.runtime().sleep(POLL_INTERVAL).await;
+
+        let registered = client.registered_brokers().await?;
+        let mut running = registered.iter().filter(|known| !known.is_fenced);
+        if !running.any(|known| known.id == broker) {
+            return Ok(());
+        }
+    }
 }
 
 async fn is_cordoned(client: &Client, broker: NodeId) -> Result<bool, ClientError> {
