@@ -13,7 +13,7 @@ use super::output::ProgressBar;
 use super::{Problem, commit, jobs, overview, program, root};
 use crate::campaign::{Pool, Report, Request, Settings, Tally, floors, marks};
 use crate::checkout;
-use crate::draw::Focus;
+use crate::draw::{Focus, is_large};
 use crate::plan::nearest;
 
 /// The fields of the last line of `--control`, each with the sum that it shows.
@@ -51,6 +51,9 @@ pub(super) struct Run {
     from: u64,
     #[command(flatten)]
     drawing: Drawing,
+    /// Leave out the small seeds. A tenth of all seeds is large.
+    #[arg(long)]
+    large: bool,
     /// Short for --focus metadata, with a last line of counts about the control plane.
     #[arg(long, conflicts_with = "focus")]
     control: bool,
@@ -102,11 +105,13 @@ pub(super) fn run_and_watch(run: &Run, watch: &mut dyn FnMut(&Report)) -> Result
     let mut results = Vec::new();
     let progress = ProgressBar::new(run.seeds, "seeds", run.json);
 
-    let work = (0..run.seeds).map(|number| Request {
+    let seeds = (0..).map(|number| run.from.wrapping_add(number));
+    let chosen = seeds.filter(|seed| !run.large || is_large(*seed));
+    let work = chosen.zip(0..run.seeds).map(|(seed, _)| Request {
         only: run.only.clone(),
         twice: run.twice,
         goes_on: true,
-        ..drawing.request(run.from.wrapping_add(number))
+        ..drawing.request(seed)
     });
     pool.run(work, |_, report| {
         watch(&report);
@@ -202,6 +207,7 @@ fn result(report: &Report, drawing: Drawing) -> Value {
         "focus": drawing.focus.map_or(report.focus.name(), Subject::name),
         "hash": format!("{:016x}", report.hash),
         "events": report.events,
+        "turns": report.polls,
         "simulated_ms": report.simulated_ms,
         "acknowledged": report.acknowledged,
         "longest_stall_ms": report.longest_stall_ms,

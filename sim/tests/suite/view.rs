@@ -61,6 +61,8 @@ fn an_acknowledgement_leads_back_to_the_send() {
     // without further operations, since new ones change what is drawn
     let mut plan = with_faults(42, Vec::new());
     plan.acts.clear();
+    plan.producers[0].records = 120;
+    plan.producers[0].pause_us = 20_000;
     for knobs in &mut plan.knobs {
         // Only brokers with a queue allow so short a session.
         *knobs = std::mem::take(knobs).without("group.share.session.timeout.ms");

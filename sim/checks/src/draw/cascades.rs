@@ -23,7 +23,7 @@ pub(super) fn add_cascades(plan: &mut Plan) {
     let end_us = plan.safety_ms * 1_000;
     let mut from_us = random.between(end_us / 10, end_us / 2);
     loop {
-        let until_us = from_us + random.between(500_000, 5_000_000);
+        let until_us = from_us + random.between(500_000, (end_us / 2).min(5_000_000));
         if until_us > end_us {
             return;
         }
@@ -35,7 +35,7 @@ pub(super) fn add_cascades(plan: &mut Plan) {
         for node in (0..plan.nodes).filter(|node| *node != first) {
             if random.chance(FOLLOWS) {
                 let down_at_us = until_us - random.below((until_us - from_us) / 4);
-                let back_at_us = down_at_us + random.between(1_000, 1_000_000);
+                let back_at_us = down_at_us + random.between(1_000, (end_us / 8).min(1_000_000));
                 plan.faults
                     .push(outage(node, down_at_us, back_at_us, random));
             }

@@ -3,6 +3,7 @@
 
 use milena_world::{Ratio, Salt, Stream};
 
+use super::is_large;
 use super::programs::draw_programs;
 use super::subject::{Records, Subject};
 use crate::plan::companions::{
@@ -27,6 +28,8 @@ const SAFETY_MS_MIN: u64 = 8_000;
 const WARM_UP_US: u64 = 5_000_000;
 /// How many clusters have markers that arrive far apart, if their companion uses transactions.
 const WITH_SLOW_MARKERS: Ratio = Ratio::new(1, 2);
+/// The same of small seeds. It makes their run half as long again.
+const SMALL_WITH_SLOW_MARKERS: Ratio = Ratio::new(1, 6);
 /// How many seeds of Connect have producers that give up a record within the time of a fault.
 const IMPATIENT: Ratio = Ratio::new(1, 2);
 
@@ -211,6 +214,11 @@ impl Draw<'_> {
 
     /// Adds the service, and long outages of its machines.
     fn service(&mut self, kind: ServiceKind, instances: u16, args: Args) {
+        let instances = if is_large(self.plan.seed) {
+            instances
+        } else {
+            instances.min(2)
+        };
         let service = Service {
             kind,
             instances,
@@ -221,7 +229,12 @@ impl Draw<'_> {
         }
 
         let uses_transactions = kind != ServiceKind::Registry;
-        if uses_transactions && self.plan.nodes > 1 && self.random.chance(WITH_SLOW_MARKERS) {
+        let share = if is_large(self.plan.seed) {
+            WITH_SLOW_MARKERS
+        } else {
+            SMALL_WITH_SLOW_MARKERS
+        };
+        if uses_transactions && self.plan.nodes > 1 && self.random.chance(share) {
             let machines: Vec<Machine> = service.machines().collect();
             let machine = self.pick(&machines);
             self.slow_markers(machine);

@@ -113,6 +113,13 @@ impl Focus {
         }
     }
 
+    pub(super) fn is_companion(self) -> bool {
+        matches!(
+            self,
+            Focus::Registry | Focus::Connect | Focus::Streams | Focus::Sql
+        )
+    }
+
     /// Its word in commands, floors and planted bugs.
     pub fn name(self) -> &'static str {
         match self {

@@ -5,6 +5,7 @@
 use milena_world::{Ratio, Salt, Stream};
 
 use super::consumer_groups::use_consumer_protocol;
+use super::is_large;
 use super::quiet_group::add_quiet_group;
 use super::subject::{Records, Subject};
 use crate::plan::act::{COMMIT_OFFSETS, COMPACT_GROUPS, DISTURB_MEMBER, GROUP_MEMBER};
@@ -47,12 +48,18 @@ const SMALL: Size = Size {
     segment_bytes: [4_000, 12_000],
     may_lose_offsets: true,
 };
-/// In a seed about groups.
+/// In a large seed about groups.
 const LARGE: Size = Size {
     members: (2, 5),
     static_in: 2,
     segment_bytes: [16_000, 32_000],
     ..SMALL
+};
+/// In a small seed about groups.
+const ONE_GROUP: Size = Size {
+    groups: 1,
+    members: (2, 3),
+    ..LARGE
 };
 /// In a seed about transactions.
 const BESIDE_TRANSACTIONS: Size = Size {
@@ -120,7 +127,12 @@ fn draw_subject(plan: &mut Plan) {
     producer.records = RECORDS;
     producer.pause_us = plan.safety_ms * 2_000 / RECORDS;
 
-    add_groups(plan, random, is_classic, LARGE);
+    let size = if is_large(plan.seed) {
+        LARGE
+    } else {
+        ONE_GROUP
+    };
+    add_groups(plan, random, is_classic, size);
     add_quiet_group(plan);
 
     // The retention passes several times, so that it meets groups in all their states.
@@ -343,7 +355,7 @@ mod tests {
     fn only_plans_with_groups_have_their_settings() {
         let mut with = 0;
         let mut expiring = 0;
-        for seed in 0..300 {
+        for seed in (0..).filter(|seed| is_large(*seed)).take(300) {
             let plan = draw_focused(seed, if seed % 2 == 0 { 1 } else { 3 }, Focus::Unfocused);
             let has_settings = plan.properties(0, 0).contains("offsets.topic.");
             let provokes = plan.acts.iter().any(|act| act.kind == "provoke");

@@ -6,13 +6,13 @@ use milena_world::{Ratio, Salt, Stream};
 
 use crate::plan::{Plan, Reader, ReaderKind};
 
-/// How many seeds are such.
-const INTERLEAVED: Ratio = Ratio::new(1, 20);
+/// How many large seeds are such.
+const INTERLEAVED: Ratio = Ratio::new(1, 10);
 
 /// Changes the plan if its seed is such.
 pub(super) fn with_interleaving(mut plan: Plan) -> Plan {
     let mut random = Stream::new(plan.seed, Salt::Config, "interleaving");
-    if !random.chance(INTERLEAVED) {
+    if !super::is_large(plan.seed) || !random.chance(INTERLEAVED) {
         return plan;
     }
 

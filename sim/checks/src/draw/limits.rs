@@ -2,6 +2,7 @@
 
 use milena_world::{Ratio, Salt, Stream};
 
+use super::is_large;
 use super::settings::add_missing;
 use crate::plan::groups::{PARTITIONS, REPLICAS};
 use crate::plan::limits::{Limit, NEAR_LIMIT};
@@ -10,7 +11,7 @@ use crate::plan::{Act, Args, Plan};
 use crate::workload::operation::near_limit::NearLimitArgs;
 use crate::workload::operation::provoke::{self, ProvokeArgs, Script};
 
-/// How many seeds have clients that provoke refusals. Each has half of the scripts.
+/// How many seeds have clients that provoke refusals. A large one has half of the scripts.
 const PROVOKED: Ratio = Ratio::new(1, 4);
 
 pub(super) fn add_near_limits(plan: &mut Plan) {
@@ -37,22 +38,21 @@ pub(super) fn add_provocations(plan: &mut Plan) {
         return;
     }
 
+    let one_in = if is_large(plan.seed) { 2 } else { 6 };
     for &about in Script::ALL {
         let at_us = random.below(plan.safety_ms * 800);
-        if random.below(2) == 0 {
+        if random.below(one_in) == 0 {
             plan.acts
                 .push(Act::new(at_us, 0, name, ProvokeArgs { about }));
         }
     }
 
     // More requests than a connection may have in flight.
-    let flood = Args::new().with("count", 300).with("ids", 300);
-    plan.acts.push(Act::new(
-        random.below(plan.safety_ms * 1_000),
-        0,
-        "pipeline",
-        flood,
-    ));
+    if is_large(plan.seed) || random.below(one_in) == 0 {
+        let flood = Args::new().with("count", 300).with("ids", 300);
+        let at_us = random.below(plan.safety_ms * 1_000);
+        plan.acts.push(Act::new(at_us, 0, "pipeline", flood));
+    }
 
     if !plan.uses_coordinators() && plan.acts.iter().any(|act| act.kind == name) {
         let needed = Args::new()

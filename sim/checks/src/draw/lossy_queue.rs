@@ -37,7 +37,11 @@ fn add_unclean_election(plan: &mut Plan, at_us: u64, random: &mut Stream) {
         let fault = if node == behind {
             outage("stop", at_us / 2, at_us / 2)
         } else {
-            outage("kill", at_us, random.between(2_000_000, 5_000_000))
+            outage(
+                "kill",
+                at_us,
+                random.between(at_us / 4, at_us / 2).min(5_000_000),
+            )
         };
         plan.faults.push(fault.on_node(node));
     }

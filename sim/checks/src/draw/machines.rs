@@ -4,7 +4,7 @@
 
 use milena_world::{Ratio, Salt, Stream};
 
-use super::pick;
+use super::{is_large, pick};
 use crate::fault::draw::{aim, draw_family};
 use crate::fault::process::quorum_timing;
 use crate::plan::{Args, Fault, Machine, Plan, ServiceKind};
@@ -42,6 +42,8 @@ const OF_LINKS: &[&str] = &["cut", "reset", "slow-network", "hold"];
 /// How many machines have each family that is typical for them, and each of the others.
 const OFTEN: Ratio = Ratio::new(1, 4);
 const RARELY: Ratio = Ratio::new(1, 10);
+/// How many of those a small seed keeps.
+const IN_SMALL_SEEDS: Ratio = Ratio::new(1, 4);
 
 /// Decides where the controllers of a cluster run, and how they first find each other.
 pub(super) fn draw_quorum(plan: &mut Plan) {
@@ -60,7 +62,8 @@ pub(super) fn add_machine_faults(plan: &mut Plan, only: Option<&[String]>) {
         let random = &mut Stream::new(plan.seed, Salt::Faults, &machine.to_string());
         for (family, share) in families_of(plan, machine) {
             let is_allowed = only.is_none_or(|only| only.iter().any(|name| name == family));
-            if random.chance(share) && is_allowed {
+            let fits = only.is_some() || is_large(plan.seed) || random.chance(IN_SMALL_SEEDS);
+            if random.chance(share) && is_allowed && fits {
                 let faults = draw_family(plan, family, plan.safety_ms * 1_000, random);
                 let moved = faults.into_iter().map(|fault| aim(fault, machine, random));
                 plan.faults.extend(moved);
@@ -136,7 +139,7 @@ fn add_lone_brokers(plan: &mut Plan, random: &mut Stream) {
 
         // a silent broker is replaced only when its session has expired
         let noticed_us = if kind == "kill" { 0 } else { session_us };
-        let span_us = noticed_us + random.between(100_000, 2_000_000);
+        let span_us = noticed_us + random.between(100_000, 2_000_000.min(end_us / 8));
         let args = if kind == "node-cut" {
             let cut = Args::new().with("other", -1).with("way", "both");
             cut.with("us", span_us)

@@ -1,7 +1,9 @@
 //! Draws a plan from a seed by swarm testing: first which fault families it has, about half of
 //! them, then how strong each is. Bugs hide if every fault is always present, and also if all are
-//! weak. A seed with a [`Focus`] leaves out most of what is not its subject.
+//! weak. A seed with a [`Focus`] leaves out most of what is not its subject, and a small seed keeps
+//! only a few of the families and operations that it has drawn.
 
+mod budget;
 mod cascades;
 mod companions;
 mod consumer_groups;
@@ -33,6 +35,7 @@ mod tiering;
 mod transactions;
 
 pub use focus::Focus;
+pub use small::is_large;
 
 use milena_world::{Ratio, Salt, Stream, WINDOW};
 
@@ -48,6 +51,7 @@ use interleaving::with_interleaving;
 use machines::add_machine_faults;
 use outages::{OUTAGES_MS, has_long_outages, with_long_outages};
 use queues::with_queues;
+use small::Scale;
 use spread::spread;
 use subject::{Records, Subject, keep_few_records};
 use transactions::with_transactions;
@@ -63,6 +67,8 @@ const BEYOND: Ratio = Ratio::new(1, 3);
 const RETAINED: Ratio = Ratio::new(1, 4);
 /// How many seeds have nodes with several log directories.
 const SEVERAL_DISKS: Ratio = Ratio::new(1, 4);
+/// The same of the small seeds of several nodes that have no steps. Those with steps have one.
+const SEVERAL_DISKS_WITHOUT_STEPS: Ratio = Ratio::new(1, 2);
 /// How many seeds have nodes that keep only a few files open.
 const FEW_OPEN_FILES: Ratio = Ratio::new(1, 4);
 /// How many seeds have nodes with a journal.
@@ -104,7 +110,7 @@ pub fn draw_focused(seed: u64, nodes: u16, focus: Focus) -> Plan {
         return plan;
     }
 
-    let scale = small::Scale::of(seed, nodes, focus);
+    let scale = Scale::of(seed, focus);
     if let Some(subject) = focus.subject() {
         let with_steps = steps::instead_of(subject, seed, focus);
         let mut plan = draw_subject(
@@ -116,11 +122,10 @@ pub fn draw_focused(seed: u64, nodes: u16, focus: Focus) -> Plan {
         );
         match focus {
             Focus::Replication => sickness::add_sickness(&mut plan, sickness::OF_REPLICATION),
-            // A small run would replace its faults.
-            Focus::Queues if scale.is_none() => lossy_queue::add_lossy_queue(&mut plan),
+            Focus::Queues if with_steps.is_none() => lossy_queue::add_lossy_queue(&mut plan),
             _ => {}
         }
-        return with_variations(plan, scale);
+        return with_variations(plan, focus, scale);
     }
 
     let mut plan = draw_of(seed, nodes, None, None, scale);
@@ -129,15 +134,20 @@ pub fn draw_focused(seed: u64, nodes: u16, focus: Focus) -> Plan {
     }
     add_machine_faults(&mut plan, None);
     plan = with_long_outages(plan);
-    plan = with_queues(with_transactions(with_groups(with_interleaving(plan))));
+    plan = with_interleaving(plan);
+    if !steps::is_small_with_steps(seed) {
+        plan = with_queues(with_transactions(with_groups(plan)));
+    }
     sickness::add_sickness(&mut plan, sickness::OF_UNFOCUSED);
-    with_variations(plan, scale)
+    with_variations(plan, focus, scale)
 }
 
 /// Adds what a plan of any subject may have. Each step has its own random streams.
-fn with_variations(mut plan: Plan, scale: Option<small::Scale>) -> Plan {
+fn with_variations(mut plan: Plan, focus: Focus, scale: Option<Scale>) -> Plan {
     if let Some(scale) = scale {
-        scale.apply(&mut plan);
+        // A subject may have chosen timeouts for a long run.
+        scale.set_timeouts(&mut plan);
+        small::add_strikes(&mut plan);
     }
 
     // Seeds of companions and of security have enough to do. And the operator of a run repairs
@@ -150,7 +160,7 @@ fn with_variations(mut plan: Plan, scale: Option<small::Scale>) -> Plan {
     if is_of_brokers && !is_corrupted {
         settings::add_unsafe_modes(&mut plan);
         shared_topics::share_topics(&mut plan);
-        steps::add_steps(&mut plan);
+        steps::add_steps(&mut plan, focus);
         limits::add_near_limits(&mut plan);
         limits::add_provocations(&mut plan);
         healing::add_healing(&mut plan);
@@ -165,7 +175,13 @@ fn with_variations(mut plan: Plan, scale: Option<small::Scale>) -> Plan {
     if scale.is_none() {
         prices::add_prices(&mut plan);
     }
+
+    budget::keep_within_budget(&mut plan);
+    if let Some(scale) = scale {
+        scale.fit(&mut plan);
+    }
     plan.acts.sort_by_key(|act| act.at_us);
+    plan.faults.sort_by_key(|fault| fault.at_us);
     plan
 }
 
@@ -202,7 +218,7 @@ fn draw_subject(
     nodes: u16,
     subject: &Subject,
     families: Option<&[String]>,
-    scale: Option<small::Scale>,
+    scale: Option<Scale>,
 ) -> Plan {
     let mut plan = draw_of(seed, nodes, Some(subject), families, scale);
     if subject.records == Records::Few {
@@ -224,7 +240,7 @@ fn draw_of(
     nodes: u16,
     subject: Option<&Subject>,
     families: Option<&[String]>,
-    scale: Option<small::Scale>,
+    scale: Option<Scale>,
 ) -> Plan {
     let mut config = Stream::new(seed, Salt::Config, "plan");
     let mut work = Stream::new(seed, Salt::Workload, "plan");
@@ -235,7 +251,7 @@ fn draw_of(
     if subject.is_none() && has_long_outages(seed, nodes) {
         safety_ms = OUTAGES_MS;
     }
-    safety_ms = scale.map_or(safety_ms, small::Scale::safety_ms);
+    safety_ms = scale.map_or(safety_ms, Scale::faults_ms);
 
     let clients = work.between(1, 3) as u16;
     let auto_partitions = config.between(1, PARTITIONS_MAX) as u16;
@@ -247,7 +263,8 @@ fn draw_of(
 
     // a segment has room for a batch of any size that is sent
     let room = value_bytes.max(batch_bytes) + BATCH_OVERHEAD;
-    let mut topics: Vec<Topic> = (0..work.between(1, 3))
+    let topics_max = if scale.is_some() { 1 } else { 3 };
+    let mut topics: Vec<Topic> = (0..work.between(1, topics_max))
         .map(|_| topic(&mut config, auto_partitions, room))
         .collect();
     deletion(seed, &mut knobs, &mut topics);
@@ -278,15 +295,19 @@ fn draw_of(
         subject,
         families,
     );
-    let (disks, mut faults) = disks(seed, faults);
+    let (disks, mut faults) = disks(seed, nodes, faults);
     faults.retain(|fault| fault.is_possible(nodes));
     scrubbing(seed, &mut knobs, &faults);
 
-    Plan {
+    let yields: &[u64] = match scale {
+        Some(_) => &[0, 0, 5, 5, 25],
+        None => &[0, 5, 25, 60],
+    };
+    let mut plan = Plan {
         seed,
         safety_ms,
         buggify: config.below(3) > 0,
-        yield_percent: pick(&mut config, &[0, 5, 25, 60]) as u32,
+        yield_percent: pick(&mut config, yields) as u32,
         preempt_us: 0,
         window_bytes: window_bytes(seed),
         nodes,
@@ -305,7 +326,13 @@ fn draw_of(
         acts: acts(seed, safety_ms, clients, subject),
         faults,
         last: Last::ALL[chance.below(Last::ALL.len() as u64) as usize],
+    };
+
+    if let Some(scale) = scale {
+        scale.set_timeouts(&mut plan);
+        scale.lengthen_outages(&mut plan);
     }
+    plan
 }
 
 fn pick(random: &mut Stream, values: &[u64]) -> u64 {
@@ -553,9 +580,14 @@ fn deletion(seed: u64, knobs: &mut [Args], topics: &mut [Topic]) {
 /// The number of log directories, and which of them each fault affects, with its own random stream.
 /// Either all faults affect the same one, or each any of them, since one fault may reveal the
 /// damage of another.
-fn disks(seed: u64, faults: Vec<Fault>) -> (u16, Vec<Fault>) {
+fn disks(seed: u64, nodes: u16, faults: Vec<Fault>) -> (u16, Vec<Fault>) {
     let mut random = Stream::new(seed, Salt::Faults, "disks");
-    if !random.chance(SEVERAL_DISKS) {
+    let share = match (steps::is_small_with_steps(seed), nodes) {
+        (true, 2..) => return (1, faults),
+        (false, 2..) if !is_large(seed) => SEVERAL_DISKS_WITHOUT_STEPS,
+        _ => SEVERAL_DISKS,
+    };
+    if !random.chance(share) {
         return (1, faults);
     }
 
@@ -632,19 +664,27 @@ fn readers(random: &mut Stream, clients: u16, topics: u64) -> Vec<Reader> {
     readers
 }
 
-/// The operations of clients beside producing and consuming. Each is in every third seed, or in
-/// half of those of a subject that names it, and has its own random stream.
+/// The operations of clients beside producing and consuming. Each is in every third large seed, or
+/// in half of those of a subject that names it, and has its own random stream. Small seeds have fewer.
 fn acts(seed: u64, safety_ms: u64, clients: u16, subject: Option<&Subject>) -> Vec<Act> {
+    let (of_unfocused, of_subject) = if is_large(seed) {
+        (Ratio::new(1, 3), Ratio::new(1, 2))
+    } else {
+        (Ratio::new(1, 12), Ratio::new(1, 3))
+    };
+
     let mut acts = Vec::new();
     for operation in OPERATIONS {
         let mut random = Stream::new(seed, Salt::Workload, operation.name);
         let is_there = match subject {
-            None => random.chance(Ratio::new(1, 3)),
-            Some(subject) => subject.operations.contains(&operation.name) && random.below(2) == 0,
+            None => random.chance(of_unfocused),
+            Some(subject) => {
+                subject.operations.contains(&operation.name) && random.chance(of_subject)
+            }
         };
 
         if is_there {
-            let intensity = pick(&mut random, &[1, 2, 4, 8]);
+            let intensity = pick(&mut random, intensities(seed));
             (operation.draw)(&mut Work {
                 random: &mut random,
                 duration_us: safety_ms * 1_000,
@@ -657,6 +697,15 @@ fn acts(seed: u64, safety_ms: u64, clients: u16, subject: Option<&Subject>) -> V
 
     acts.sort_by_key(|act| act.at_us);
     acts
+}
+
+/// About how often a family or an operation occurs in a seed that has it.
+fn intensities(seed: u64) -> &'static [u64] {
+    if is_large(seed) {
+        &[1, 2, 4, 8]
+    } else {
+        &[1, 2, 4]
+    }
 }
 
 /// The family with which a seed goes beyond the promises.
@@ -692,8 +741,8 @@ fn faults(
     subject: Option<&Subject>,
     only: Option<&[String]>,
 ) -> Vec<Fault> {
-    let mut faults = Vec::new();
-    let may_go_beyond = subject.is_none_or(|subject| subject.records == Records::Many);
+    let may_go_beyond = subject.is_none_or(|subject| subject.records == Records::Many)
+        && !steps::is_small_with_steps(seed);
     let beyond = if may_go_beyond && random.chance(BEYOND) {
         Some(beyond(random, nodes))
     } else {
@@ -701,6 +750,8 @@ fn faults(
     };
     let density = DENSITIES[random.below(DENSITIES.len() as u64) as usize];
 
+    let mut beyond_promises = Vec::new();
+    let mut families = Vec::new();
     for family in FAMILIES {
         let mut random = Stream::new(seed, Salt::Faults, family.name);
         let is_own = subject.is_some_and(|subject| subject.families.contains(&family.name));
@@ -717,19 +768,33 @@ fn faults(
             (None, Chance::Beyond(_)) => beyond == Some(family.name),
         };
 
-        if is_there {
-            let intensity = pick(&mut random, &[1, 2, 4, 8]);
-            (family.draw)(&mut FaultSchedule {
-                random: &mut random,
-                duration_us: safety_ms * 1_000,
-                clients,
-                nodes,
-                intensity,
-                faults: &mut faults,
-            });
+        if !is_there {
+            continue;
+        }
+
+        let mut faults = Vec::new();
+        let intensity = pick(&mut random, intensities(seed));
+        (family.draw)(&mut FaultSchedule {
+            random: &mut random,
+            duration_us: safety_ms * 1_000,
+            clients,
+            nodes,
+            intensity,
+            faults: &mut faults,
+        });
+        if beyond == Some(family.name) {
+            beyond_promises = faults;
+        } else {
+            families.push(faults);
         }
     }
 
+    let mut faults = if is_large(seed) || only.is_some() {
+        [beyond_promises, families.concat()].concat()
+    } else {
+        let random = &mut Stream::new(seed, Salt::Faults, "few families");
+        budget::few_families(beyond_promises, families, random)
+    };
     faults.sort_by_key(|fault| fault.at_us);
     faults
 }

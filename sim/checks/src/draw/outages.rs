@@ -7,14 +7,15 @@ use milena_world::{Ratio, Salt, Stream};
 use crate::plan::act::{REASSIGN, VOTERS};
 use crate::plan::{Args, Fault, Mode, Plan};
 
-/// How many seeds of several nodes are such.
+/// How many large seeds of several nodes are such.
 const LONG_OUTAGES: Ratio = Ratio::new(1, 10);
 /// Their fault phase, which has room for two outages.
 pub(super) const OUTAGES_MS: u64 = 30_000;
 
 /// Whether the seed is such.
 pub(super) fn has_long_outages(seed: u64, nodes: u16) -> bool {
-    nodes > 2 && Stream::new(seed, Salt::Faults, "long outages").chance(LONG_OUTAGES)
+    let random = &mut Stream::new(seed, Salt::Faults, "long outages");
+    nodes > 2 && super::is_large(seed) && random.chance(LONG_OUTAGES)
 }
 
 /// Replaces the faults of the plan if its seed is such. Timeouts become short, since the bounds of

@@ -2,6 +2,7 @@
 
 use milena_world::{Ratio, Salt, Stream};
 
+use super::is_large;
 use crate::plan::{Act, Plan, ServiceKind};
 use crate::workload::companion::program::{
     Emit, Fold, Join, Operator, Program, Route, operation_of,
@@ -25,7 +26,12 @@ pub(super) fn draw_programs(plan: &mut Plan, service: ServiceKind) -> bool {
         return false;
     }
 
-    for id in 0..pick(random, &[1, 2, 2, 3]) {
+    let counts: &[u8] = if is_large(plan.seed) {
+        &[1, 2, 2, 3]
+    } else {
+        &[1]
+    };
+    for id in 0..pick(random, counts) {
         let mut operators = pick(random, &[TIMED.as_slice(), Operator::ALL]).to_vec();
         if service == ServiceKind::Sql {
             operators.retain(|operator| !operator.is_of_streams_only());

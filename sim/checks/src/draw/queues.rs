@@ -4,6 +4,7 @@
 
 use milena_world::{Ratio, Salt, Stream};
 
+use super::is_large;
 use super::subject::{Records, Subject};
 use crate::plan::queues::{
     ADMIN, Cleanup, Isolation, JobSource, Letters, Order, QUEUE, QueueArgs, STATE_MIN_ISR,
@@ -24,6 +25,28 @@ const OUTAGE_US: u64 = 12_000_000;
 /// The most processes of one worker, one after the other.
 const LIVES_MAX: u64 = 3;
 
+/// The settings of share coordinators, with the values that seeds give them.
+pub(super) const STATE_SETTINGS: [(&str, &[u64]); 6] = [
+    ("share.coordinator.load.buffer.size", &[1, 500, 5_242_880]),
+    ("share.coordinator.write.timeout.ms", &[300, 5_000, 5_000]),
+    (
+        "share.coordinator.snapshot.update.records.per.snapshot",
+        &[0, 3, 20, 500],
+    ),
+    (
+        "share.coordinator.cold.partition.snapshot.interval.ms",
+        &[500, 2_000, 300_000],
+    ),
+    (
+        "share.coordinator.state.topic.prune.interval.ms",
+        &[300, 2_000, 300_000],
+    ),
+    (
+        "share.coordinator.state.topic.compression.codec",
+        &[0, 0, 3],
+    ),
+];
+
 /// How much the queues of a seed have to do.
 struct Size {
     /// The most queues.
@@ -34,13 +57,13 @@ struct Size {
     jobs: &'static [u64],
 }
 
-/// In a seed without a focus.
+/// In a seed without a focus, and in every small one.
 const SMALL: Size = Size {
     queues: 1,
     workers: 2,
     jobs: &[30, 60],
 };
-/// In a seed about queues. The most jobs need more locks than a group may have.
+/// In a large seed about queues. The most jobs need more locks than a group may have.
 const LARGE: Size = Size {
     queues: 2,
     workers: 4,
@@ -87,7 +110,8 @@ pub(super) fn with_queues(mut plan: Plan) -> Plan {
 
 fn draw_subject(plan: &mut Plan) {
     let random = &mut Stream::new(plan.seed, Salt::Workload, "queues");
-    add_queues(plan, random, &LARGE);
+    let size = if is_large(plan.seed) { LARGE } else { SMALL };
+    add_queues(plan, random, &size);
 
     let has_time = plan.safety_ms * 1_000 > OUTAGE_US + 2_000_000;
     if plan.nodes > 1 && has_time && random.chance(LONG_OUTAGES) {
@@ -127,7 +151,7 @@ fn add_queues(plan: &mut Plan, random: &mut Stream, size: &Size) {
     let settings = settings(work);
     for knobs in &mut plan.knobs {
         *knobs = std::mem::take(knobs).without("max.connections");
-        for (key, value) in settings {
+        for (key, value) in settings.iter() {
             *knobs = std::mem::take(knobs).with(key, value);
         }
     }
@@ -211,32 +235,19 @@ fn lives(work: &mut Work<'_>, queue: u64) {
 }
 
 /// The settings of the coordinators, equal on all nodes.
-fn settings(work: &mut Work<'_>) -> [(&'static str, u64); 10] {
-    let choices: [(&str, &[u64]); 10] = [
+fn settings(work: &mut Work<'_>) -> Args {
+    let of_groups: [(&str, &[u64]); 4] = [
         (STATE_PARTITIONS, &[1, 2, 3]),
         ("group.share.session.timeout.ms", &[1_000, 3_000]),
         ("group.share.assignment.interval.ms", &[0, 0, 300]),
         ("group.share.partition.max.record.locks", &[100, 100, 2_000]),
-        ("share.coordinator.load.buffer.size", &[1, 500, 5_242_880]),
-        ("share.coordinator.write.timeout.ms", &[300, 5_000, 5_000]),
-        (
-            "share.coordinator.snapshot.update.records.per.snapshot",
-            &[0, 3, 20, 500],
-        ),
-        (
-            "share.coordinator.cold.partition.snapshot.interval.ms",
-            &[500, 2_000, 300_000],
-        ),
-        (
-            "share.coordinator.state.topic.prune.interval.ms",
-            &[300, 2_000, 300_000],
-        ),
-        (
-            "share.coordinator.state.topic.compression.codec",
-            &[0, 0, 3],
-        ),
     ];
-    choices.map(|(key, values)| (key, work.pick(values)))
+
+    let mut settings = Args::new();
+    for (key, values) in of_groups.into_iter().chain(STATE_SETTINGS) {
+        settings = settings.with(key, work.pick(values));
+    }
+    settings
 }
 
 /// Gives the state of share groups a single replica, and takes a node away. The leaders on the other

@@ -1,10 +1,11 @@
 //! The security of a seed: what users may do at first, how an operator changes that, and what the
-//! users try. Groups or transactions of the plan's other clients run beside them.
+//! users try. In a large seed, groups or transactions of other clients run beside them.
 
 use milena_wire::ApiKey;
 use milena_world::{Salt, Stream};
 
 use super::groups::with_groups;
+use super::is_large;
 use super::subject::{Records, Subject};
 use super::transactions::with_transactions;
 use crate::plan::security::{
@@ -43,7 +44,9 @@ pub(super) const SUBJECT: Subject = Subject {
 };
 
 fn draw_subject(plan: &mut Plan) {
-    *plan = with_transactions(with_groups(std::mem::take(plan)));
+    if is_large(plan.seed) {
+        *plan = with_transactions(with_groups(std::mem::take(plan)));
+    }
 
     let random = &mut Stream::new(plan.seed, Salt::Workload, "security");
     let work = &mut Work {
@@ -60,8 +63,16 @@ fn draw_subject(plan: &mut Plan) {
     for number in 1..=work.duration_us / CHANGE_INTERVAL_US {
         change(work, number, is_generous);
     }
+
+    // A small seed has about half of the users' operations.
+    let first_of_users = work.acts.len();
     users(work);
     mixes(work);
+    if !is_large(plan.seed) {
+        let mut of_users = work.acts.split_off(first_of_users);
+        of_users.retain(|_| work.random.below(2) == 0);
+        work.acts.append(&mut of_users);
+    }
     flood(work);
 
     if work.random.below(3) == 0 {

@@ -24,7 +24,8 @@ pub(super) fn share_topics(plan: &mut Plan) {
     // Transactions need their offsets, and queues their group coordinator.
     let may_lose_offsets =
         plan.offsets_expire() || plan.knobs.iter().any(|knobs| knobs.has(REPLICAS));
-    if !random.chance(SHARED) || may_lose_offsets || plan.has_steps() {
+    let has_steps = plan.has_steps() || super::steps::is_small_with_steps(plan.seed);
+    if !random.chance(SHARED) || may_lose_offsets || has_steps {
         return;
     }
 

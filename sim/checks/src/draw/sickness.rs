@@ -3,15 +3,15 @@
 
 use milena_world::{Ratio, Salt, Stream};
 
-use super::Focus;
+use super::{Focus, is_large};
 use crate::fault::process::sickness;
 use crate::plan::act::{MOVE_DIRECTORY, REASSIGN, VOTERS};
 use crate::plan::{Act, Plan};
 use crate::workload::operation::strain::{self, Strain, StrainArgs};
 
-/// How many seeds are such: without a focus, and of those about replication.
+/// How many large seeds are such: without a focus, and of those about replication.
 pub(super) const OF_UNFOCUSED: Ratio = Ratio::new(1, 10);
-pub(super) const OF_REPLICATION: Ratio = Ratio::new(1, 4);
+pub(super) const OF_REPLICATION: Ratio = Ratio::new(1, 3);
 /// By then the first election has ended.
 const EARLIEST_US: u64 = 4_000_000;
 /// The time within which writes must go on assumes the defaults of these.
@@ -21,15 +21,10 @@ const DEFAULT_KNOBS: [&str; 3] = [
     "max.connections",
 ];
 
-/// Whether `seed` is among the `share` of seeds with a sick node.
-pub(super) fn is_among(seed: u64, share: Ratio) -> bool {
-    Stream::new(seed, Salt::Faults, "sickness").chance(share)
-}
-
 /// Replaces the faults of the plan if its seed is among this `share`.
 pub(super) fn add_sickness(plan: &mut Plan, share: Ratio) {
     let random = &mut Stream::new(plan.seed, Salt::Faults, "sickness");
-    if plan.nodes < 3 || !random.chance(share) {
+    if plan.nodes < 3 || !is_large(plan.seed) || !random.chance(share) {
         return;
     }
 
@@ -60,11 +55,11 @@ pub(super) fn add_sickness(plan: &mut Plan, share: Ratio) {
 pub(super) fn draw_strain(seed: u64, nodes: u16, focus: Focus) -> Option<Plan> {
     let share = match focus {
         Focus::Unfocused => Ratio::new(1, 12),
-        Focus::Replication => Ratio::new(1, 6),
+        Focus::Replication => Ratio::new(1, 3),
         _ => return None,
     };
     let random = &mut Stream::new(seed, Salt::Faults, "strain");
-    if nodes < 3 || !random.chance(share) {
+    if nodes < 3 || !is_large(seed) || !random.chance(share) {
         return None;
     }
 

@@ -22,6 +22,7 @@ pub(crate) fn plan() -> Plan {
     let mut plan = draw(0);
     let mut producer = plan.producers[0].clone();
     plan.producers.clear();
+    plan.knobs.clear();
     for topic in &mut plan.topics {
         topic.config = Default::default();
     }

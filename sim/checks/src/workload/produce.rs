@@ -9,8 +9,9 @@ use milena_runtime::{Lane, Runtime};
 use milena_world::{Salt, Stream};
 
 use super::{RunContext, client};
+use crate::cluster::Cluster;
 use crate::observation::{Observation, Payload, RecordId};
-use crate::plan::{self, Codec, Mode, PlanPartition};
+use crate::plan::{self, Codec, Fault, Mode, PlanPartition};
 
 /// The time limit of a request with a new record after the repair.
 pub(super) const PROBE_REQUEST: Duration = Duration::from_secs(5);
@@ -113,6 +114,7 @@ async fn report_outcome(
             return context.progress.answered(record.producer);
         }
         Ok(delivered) => {
+            count_flow_under_faults(&context.cluster);
             let is_there = |offset| context.cluster.is_on_enough_disks(payload, offset, sent);
             let durable = delivered.offset.map_or(Ok(()), is_there);
             Observation::Acked {
@@ -125,6 +127,20 @@ async fn report_outcome(
     };
     context.judge.observe(&node, &seen);
     context.progress.answered(record.producer);
+}
+
+/// Counts the runs in which faults meet a cluster at work.
+fn count_flow_under_faults(cluster: &Cluster) {
+    const FLOW: &str = "records flowed between the first fault and the repair";
+    if cluster.times_done(FLOW) > 0 || cluster.is_healed() {
+        return;
+    }
+
+    let now = cluster.world.now();
+    let has_begun = |fault: &Fault| Duration::from_micros(fault.at_us) <= now;
+    if cluster.plan().faults.iter().any(has_begun) {
+        cluster.did(FLOW);
+    }
 }
 
 /// Reports how long a record with acks=all has waited for its result.

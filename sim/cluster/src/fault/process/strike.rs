@@ -16,8 +16,8 @@ use crate::plan::{Args, DataLoss, Plan};
 /// The kind.
 const NAME: &str = "strike";
 
-/// How many strikes a run has. The first election has the time of two more.
-const STRIKES: u64 = 10;
+/// How many strikes a run has.
+const STRIKES: u64 = 7;
 
 /// How often it looks whether the others have reacted.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -85,9 +85,9 @@ words! {
 
 /// Strikes come about a session apart, so each meets the one before or the recovery from it.
 fn draw(schedule: &mut FaultSchedule<'_>) {
-    let gap_us = schedule.duration_us / (STRIKES + 2);
+    let gap_us = schedule.duration_us / STRIKES;
 
-    for number in 2..STRIKES + 2 {
+    for number in 0..STRIKES {
         let is_noticed = schedule.random.below(3) > 0;
         let strike = Strike {
             tenths: if is_noticed {
@@ -101,7 +101,7 @@ fn draw(schedule: &mut FaultSchedule<'_>) {
             how: schedule.pick(How::ALL),
         };
 
-        let at_us = number * gap_us - schedule.random.below(gap_us);
+        let at_us = number * gap_us + schedule.random.below(gap_us);
         for node in 0..schedule.nodes {
             schedule.add(at_us, NAME, Args::from(strike).with("node", node));
         }
