@@ -360,6 +360,7 @@ impl Running<'_> {
         match self.cutter.cut() {
             Ok(Cut::Frame(frame)) => self.start(frame),
             Ok(Cut::Claim(bytes)) if self.session_forbids(bytes) => self.end(End::Expired),
+            Ok(Cut::Claim(bytes)) if self.receive_more(bytes) => {}
             Ok(Cut::Claim(bytes)) => match self.memory.try_claim(bytes) {
                 Some(permit) => self.grant(permit),
                 // The client has left, so the rest of the frame never comes. A complete frame waits
@@ -430,8 +431,25 @@ impl Running<'_> {
         }
     }
 
+    /// Lets more of a frame of `bytes` arrive before it claims memory, if memory is short.
+    fn receive_more(&mut self, bytes: usize) -> bool {
+        let is_first_step = !self.cutter.holds_memory();
+        let may_receive = self
+            .cutter
+            .receive_more(|step| self.memory.try_receive(bytes, step));
+        if may_receive && is_first_step {
+            sometimes!("a request was received before it claimed memory");
+            self.begin_upload();
+        }
+        may_receive
+    }
+
     fn grant(&mut self, permit: MemoryPermit) {
         self.cutter.grant(permit);
+        self.begin_upload();
+    }
+
+    fn begin_upload(&mut self) {
         self.uploaded = 0;
         self.last_part = self.runtime.clock.now();
     }
@@ -617,7 +635,7 @@ impl Running<'_> {
     /// Checks the timer for a frame that has claimed memory but is not complete. Returns whether
     /// anything changed.
     fn poll_stall(&mut self, cx: &mut Context<'_>) -> bool {
-        if self.ending.is_some() || !self.cutter.holds_memory() {
+        if self.ending.is_some() || self.claim.is_some() || !self.cutter.holds_memory() {
             return false;
         }
 

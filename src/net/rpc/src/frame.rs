@@ -1,11 +1,12 @@
 //! Splits a byte stream into frames. Each frame is a slice of the read buffer. Memory for a frame
-//! is allocated only after its length was checked and, if it is large, claimed. Pure.
+//! is allocated only after its length was checked and, if it is large, counted. Pure.
 
 use std::time::Duration;
 
 use bytes::buf::Limit;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use milena_probe::always;
+use milena_runtime::sync::OwnedSemaphorePermit;
 use milena_types::Instant;
 
 use crate::MemoryPermit;
@@ -16,6 +17,8 @@ pub(crate) const PREFIX: usize = 4;
 const READ_MIN: usize = 4 * 1024;
 /// The maximum size of a connection's buffer, and of a read except within a large frame.
 const READ_MAX: usize = 64 * 1024;
+/// The least room that a large frame takes before it has claimed its length.
+const STEP_MIN: usize = 16 * 1024;
 /// The read size is halved after this many small reads in a row.
 const SMALL_READS: u32 = 8;
 /// A read is quick if it comes sooner than this after the one before.
@@ -82,6 +85,9 @@ pub struct FrameCutter {
     /// The checked length of the first frame.
     front: Option<usize>,
     permit: Option<MemoryPermit>,
+    /// How much of the first frame may be received without `permit`, and the room for that.
+    unclaimed_max: usize,
+    steps: Vec<OwnedSemaphorePermit>,
     max_frame: usize,
     claims_above: usize,
     read_size: usize,
@@ -128,6 +134,8 @@ impl FrameCutter {
             buffer: BytesMut::new(),
             front: None,
             permit: None,
+            unclaimed_max: 0,
+            steps: Vec::new(),
             max_frame,
             claims_above,
             read_size: READ_MIN,
@@ -142,7 +150,8 @@ impl FrameCutter {
         let Some(len) = self.front_len()? else {
             return Ok(Cut::Incomplete);
         };
-        if len > self.claims_above && self.permit.is_none() {
+        let may_receive_more = self.buffer.len() < self.unclaimed_max;
+        if len > self.claims_above && self.permit.is_none() && !may_receive_more {
             return Ok(Cut::Claim(len));
         }
         if !self.has_arrived(len) {
@@ -174,6 +183,28 @@ impl FrameCutter {
         );
         always!(self.permit.is_none(), "a frame claims memory once");
         self.permit = Some(permit);
+        self.unclaimed_max = 0;
+        self.steps = Vec::new();
+    }
+
+    /// After [`Cut::Claim`], lets up to twice as much of the frame arrive without a claim, if `take`
+    /// gives room for that many more bytes. Returns whether it has.
+    pub(crate) fn receive_more(
+        &mut self,
+        take: impl FnOnce(usize) -> Option<OwnedSemaphorePermit>,
+    ) -> bool {
+        let total = self.front.map_or(0, |len| PREFIX + len);
+        if total <= READ_MAX || self.buffer.len() == total {
+            return false;
+        }
+
+        let next_max = (2 * self.buffer.len()).clamp(STEP_MIN, total);
+        let Some(step) = take(next_max - self.unclaimed_max) else {
+            return false;
+        };
+        self.steps.push(step);
+        self.unclaimed_max = next_max;
+        true
     }
 
     /// The buffer for the next read, with at least one free byte. Call it only after
@@ -194,8 +225,18 @@ impl FrameCutter {
         let total = self.front.map_or(0, |len| PREFIX + len);
         if total > READ_MAX {
             // A large frame gets a separate buffer of exactly its size, which is released with it.
-            self.buffer.reserve(missing);
-            return (&mut self.buffer).limit(missing);
+            let size = match self.unclaimed_max {
+                0 => total,
+                unclaimed_max => unclaimed_max,
+            };
+            if self.buffer.capacity() < size {
+                let mut larger = BytesMut::with_capacity(size);
+                larger.extend_from_slice(&self.buffer);
+                self.buffer = larger;
+            }
+
+            let room = size - self.buffer.len();
+            return (&mut self.buffer).limit(room);
         }
 
         let spare = self.buffer.capacity() - self.buffer.len();
@@ -261,7 +302,7 @@ impl FrameCutter {
 
     /// Whether memory was granted for an incomplete frame.
     pub fn holds_memory(&self) -> bool {
-        self.permit.is_some()
+        self.permit.is_some() || !self.steps.is_empty()
     }
 
     /// The number of bytes of such a frame that count as progress. It depends on the frame's size,

@@ -92,6 +92,11 @@ impl Default for Limits {
 /// One user may claim the whole budget, and all users together one largest frame more. A claim waits
 /// in the queue of its user first. So any frame of another user fits beside uploads that stall.
 ///
+/// A length is only announced, and its bytes may never come. So once half of the budget is claimed,
+/// a frame that exceeds the read buffer is first *received* into a separate quarter of the budget,
+/// step by step, and claims its length when it is complete. If that quarter is full, it claims its
+/// length at once. No frame waits for the quarter, so incomplete ones cannot block each other.
+///
 /// Not counted are the read buffer of each connection, which has at most 64 KiB, and the slices of
 /// small frames that handlers keep.
 #[derive(Clone, Debug)]
@@ -100,6 +105,8 @@ pub struct RequestMemory {
     permits: Arc<Semaphore>,
     /// What all users may still claim.
     node_permits: Arc<Semaphore>,
+    /// What frames without a claim may still receive.
+    receiving_permits: Arc<Semaphore>,
     users: Arc<Mutex<Users>>,
     /// The largest claim.
     frame_kib: u32,
@@ -137,6 +144,7 @@ impl RequestMemory {
         RequestMemory {
             permits: Arc::new(Semaphore::new(total_kib)),
             node_permits: Arc::new(Semaphore::new(total_kib + frame_kib as usize)),
+            receiving_permits: Arc::new(Semaphore::new(total_kib / 4)),
             users: Arc::new(Mutex::new(Users {
                 total_kib,
                 permits: BTreeMap::new(),
@@ -170,6 +178,7 @@ impl RequestMemory {
         users.total_kib += more;
 
         self.node_permits.add_permits(more);
+        self.receiving_permits.add_permits(more / 4);
         for permits in users.permits.values() {
             permits.add_permits(more);
         }
@@ -184,6 +193,17 @@ impl RequestMemory {
     pub fn free_bytes(&self) -> u64 {
         let available = self.node_permits.available_permits();
         available.saturating_sub(self.frame_kib as usize) as u64 * 1024
+    }
+
+    /// Takes room for the next `step` bytes of a frame of `bytes`. `None` if the frame should claim its
+    /// length instead: because the budget has plenty of room, or because there is no other.
+    pub(crate) fn try_receive(&self, bytes: usize, step: usize) -> Option<OwnedSemaphorePermit> {
+        if self.free_bytes() >= self.total_bytes() / 2 + bytes as u64 {
+            return None;
+        }
+
+        let permits = self.receiving_permits.clone();
+        permits.try_acquire_many_owned(to_kib(step as u64)).ok()
     }
 
     /// Claims `bytes` if they are free and no other claim is waiting.

@@ -1081,6 +1081,33 @@ fn no_requests_are_started_for_a_client_that_does_not_read() {
 }
 
 #[test]
+fn bytes_that_are_only_announced_hold_up_no_other_request() {
+    let memory = RequestMemory::new(4 << 20);
+    let test = Test::new(Limits {
+        memory: memory.clone(),
+        ..Limits::default()
+    });
+
+    let frame = produce(1, 0, 1_000_000);
+    let cut_off = Vec::from_iter((0..10).map(|_| test.connect()));
+    for (_, side) in &cut_off {
+        test.push(side, &frame[..20_000]);
+    }
+
+    let (_open, neighbour) = test.connect();
+    test.push(&neighbour, &produce(2, 0, 10_000));
+    test.push(&neighbour, &produce(3, 0, 1_000_000));
+    assert_eq!(test.called(), [2, 3]);
+
+    // An upload without a claim can go on, and is closed like any other if it stalls.
+    test.push(&cut_off[9].1, &frame[20_000..]);
+    assert_eq!(test.called(), [2, 3, 1]);
+    test.world.advance(Limits::default().upload_stall);
+    assert!(cut_off[..9].iter().all(|(_, side)| test.is_closed(side)));
+    assert_eq!(memory.free_bytes(), 4 << 20);
+}
+
+#[test]
 fn a_very_slow_request_is_closed_like_a_stalled_one() {
     let memory = RequestMemory::new(64 * 1024);
     let limits = Limits {

@@ -25,6 +25,8 @@ use crate::plan::security::{TOPICS, plain_password};
 use crate::plan::{PORT, Plan};
 use crate::workload::RunContext;
 
+/// Enough to send half of the largest request.
+const UPLOAD_TIME: Duration = Duration::from_secs(2);
 /// The time limit of a request. A broker waits three times as long for an upload that has stalled.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -105,7 +107,7 @@ impl Tenant {
         }
     }
 
-    /// Opens a further connection, and sends only the beginning of a request of `bytes`.
+    /// Opens a further connection, and sends only half of a request of `bytes`.
     pub(crate) async fn stall_upload(&self, bytes: u32) -> Option<Connection> {
         let token = format!("\0{}\0{}", self.user, plain_password(self.user));
         let mut login: Vec<u8> = Vec::new();
@@ -115,10 +117,13 @@ impl Tenant {
         let mut sent = frame(SASL_HANDSHAKE, b"\0\x05PLAIN");
         sent.extend(frame(SASL_AUTHENTICATE, &login));
         sent.put_u32(bytes);
-        sent.put_bytes(0, 100);
+        sent.put_bytes(0, bytes as usize / 2);
 
         let mut connection = self.runtime.network.connect(&self.host, PORT).await.ok()?;
-        connection.write.write_all(&sent).await.ok()?;
+        // The broker reads no further while the upload waits for memory.
+        let writing = connection.write.write_all(&sent);
+        let written = self.runtime.timeout(UPLOAD_TIME, writing).await;
+        written.unwrap_or(Ok(())).ok()?;
         Some(connection)
     }
 
