@@ -1,6 +1,7 @@
 //! The records of `__transaction_state`.
 
 use bytes::Bytes;
+use milena_wire::messages::transaction_log_key::TransactionLogKey;
 use milena_wire::transaction_record::TransactionRecord;
 use milena_wire::{DecodeError, EncodeError, KeyValue};
 
@@ -15,6 +16,14 @@ pub struct Record {
 }
 
 impl Record {
+    /// The tombstone of the empty transactional id, which no producer can have, here or on Kafka.
+    pub fn without_effect() -> Record {
+        Record {
+            record: TransactionRecord::TransactionLog(TransactionLogKey::default(), None),
+            value_version: 0,
+        }
+    }
+
     /// Encodes the record as Kafka does.
     pub fn encode(&self) -> Result<KeyValue, EncodeError> {
         self.record.encode(self.value_version)

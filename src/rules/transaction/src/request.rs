@@ -1,7 +1,7 @@
 //! What a transaction coordinator is asked, its replies, and its jobs for the shell.
 
 use milena_machine::Note;
-use milena_types::{Offset, PartitionIndex, ProducerId, TopicPartition};
+use milena_types::{ErrorCode, Offset, PartitionIndex, ProducerId, TopicPartition};
 use milena_wire::Str;
 use milena_wire::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
 use milena_wire::messages::add_offsets_to_txn_response::AddOffsetsToTxnResponse;
@@ -93,6 +93,32 @@ pub enum Reply {
     ListTransactions(ListTransactionsResponse),
     /// To the requests of the shell itself.
     Done,
+}
+
+impl Reply {
+    /// Whether it has an error that follows from the state of an id, and that clients do not retry.
+    pub fn is_final_error(&self) -> bool {
+        const FINAL: [ErrorCode; 5] = [
+            ErrorCode::InvalidTxnState,
+            ErrorCode::InvalidProducerIdMapping,
+            ErrorCode::InvalidProducerEpoch,
+            ErrorCode::ProducerFenced,
+            ErrorCode::TransactionAbortable,
+        ];
+        let is_final = |code: i16| FINAL.iter().any(|error| error.code() == code);
+
+        match self {
+            Reply::InitProducerId(reply) => is_final(reply.error_code),
+            Reply::AddOffsets(reply) => is_final(reply.error_code),
+            Reply::EndTxn(reply) => is_final(reply.error_code),
+            Reply::AddPartitions(reply) => {
+                let topics = reply.topic_results.iter();
+                let mut partitions = topics.flat_map(|topic| &topic.results_by_partition);
+                partitions.any(|partition| is_final(partition.partition_error_code))
+            }
+            Reply::DescribeTransaction(_) | Reply::ListTransactions(_) | Reply::Done => false,
+        }
+    }
 }
 
 /// Work for the shell. It starts when the records of its decision are committed: a marker must

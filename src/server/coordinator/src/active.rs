@@ -151,6 +151,8 @@ impl<R: Rules> Active<R> {
                 let mut outcome = self.apply(occasion, outcome, &entries, is_atomic, now);
                 if answers_at_once {
                     self.answer_at_once(&mut outcome, now);
+                } else if outcome.records.is_empty() {
+                    self.prove_leadership(&outcome, now)?;
                 }
                 self.keep_until_commit(outcome, now);
             }
@@ -359,6 +361,23 @@ impl<R: Rules> Active<R> {
         };
         let is_committed = self.position <= self.committed;
         shadow.show_decision(&self.core, occasion, now, is_committed, outcome)
+    }
+
+    /// Gives the replies of `outcome` a record to wait for, if one of them is final.
+    fn prove_leadership(&mut self, outcome: &Outcome<R>, now: Now) -> Result<(), LogError> {
+        let mut replies = outcome.replies.iter();
+        let Some(record) = replies.find_map(|(_, reply)| R::proof_of_leadership(reply)) else {
+            return Ok(());
+        };
+
+        sometimes!("a coordinator proved that it leads before a final error");
+        let mut proof = Outcome::<R>::nothing();
+        proof.records.push(record);
+        let entries = self
+            .encode(&proof.records, false)
+            .map_err(LogError::Unavailable)?;
+        _ = self.apply(None, proof, &entries, false, now);
+        Ok(())
     }
 
     /// Takes the replies out of `outcome`. They still wait for `release`, which checks that this node

@@ -50,6 +50,13 @@ pub trait Rules: Sized + Send + Sync + 'static {
         false
     }
 
+    /// A record without effect, if `reply` ends its client's work for good. A coordinator that was
+    /// replaced without knowing it decides from an old state. It cannot commit that record, so the
+    /// client gets an error after which it looks for the new one.
+    fn proof_of_leadership(_reply: &Reply<Self>) -> Option<Record<Self>> {
+        None
+    }
+
     /// Encodes a record of a decision. Fails with a sentence.
     fn encode(&self, record: &Record<Self>) -> Result<Entry, String>;
 

@@ -58,12 +58,25 @@ impl Lineage {
         let end = end_of(state);
         let later_start = self
             .progress_epoch
+            .or_else(|| self.assumed_progress_epoch(state, log_epochs))
             .and_then(|epoch| log_epochs.iter().find(|start| start.epoch > epoch))
             .map_or(end, |start| start.offset);
         let agreed_end = self.agreed_end(log_epochs).unwrap_or(end);
 
         let first_lost = later_start.min(agreed_end);
         (0..end).contains(&first_lost).then_some(first_lost..end)
+    }
+
+    /// For a state that Kafka has written: it has not moved in the current epoch, unless that leader
+    /// has read it. Nothing earlier can be assumed, since Kafka does not note the epoch of a reset.
+    fn assumed_progress_epoch(
+        &self,
+        state: &StoredState,
+        log_epochs: &[EpochStart],
+    ) -> Option<i32> {
+        let current = log_epochs.last()?.epoch;
+        let assumed = state.leader_epoch.max(current.saturating_sub(1));
+        self.known_epochs.is_empty().then_some(assumed)
     }
 
     /// Up to where the two logs have the same records, if that can be told. Logs with

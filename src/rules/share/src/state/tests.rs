@@ -413,7 +413,7 @@ fn a_complete_log_and_a_fenced_leader_take_nothing_back() {
 
 #[test]
 fn only_a_loss_after_a_reset_takes_it_back() {
-    for (leader_epoch, start) in [(Some(0), 10), (Some(1), 25), (None, 25)] {
+    for (leader_epoch, start) in [(Some(0), 10), (Some(1), 25)] {
         let mut world = World::initialized();
         world.write(write(30, &[])).unwrap();
         let reset = Operation::Initialize {
@@ -424,6 +424,24 @@ fn only_a_loss_after_a_reset_takes_it_back() {
         world.ask(0, reset).unwrap();
 
         let state = world.ask(0, read(1, &[(0, 0), (1, 10)])).unwrap();
+        assert_eq!(state.start_offset, start);
+    }
+}
+
+#[test]
+fn a_state_without_epochs_goes_back_only_to_the_start_of_the_current_epoch() {
+    for (current_start, start) in [(10, 10), (40, 25)] {
+        // Its snapshot is like one of Kafka's.
+        let mut world = World::new();
+        let reset = Operation::Initialize {
+            state_epoch: 1,
+            start_offset: 25,
+            leader_epoch: None,
+        };
+        world.ask(0, reset).unwrap();
+
+        let log_epochs = [(0, 0), (1, 5), (2, current_start)];
+        let state = world.ask(0, read(2, &log_epochs)).unwrap();
         assert_eq!(state.start_offset, start);
     }
 }

@@ -8,7 +8,7 @@ use milena_coordinator::{Coordinator, Entry, Outcome, Rules};
 use milena_machine::Now;
 use milena_probe::reachable;
 use milena_runtime::{Lane, Runtime, Shared};
-use milena_transaction::{Job, Record, Request, Settings, Transactions};
+use milena_transaction::{Job, Record, Reply, Request, Settings, Transactions};
 use milena_types::{LeaderEpoch, Offset, TopicPartition};
 use milena_wire::{DecodeProblem, KeyValue, Str};
 
@@ -52,6 +52,10 @@ impl Rules for TransactionRules {
 
     fn only_writes(&self, request: &Request) -> bool {
         Transactions::only_writes(request)
+    }
+
+    fn proof_of_leadership(reply: &Reply) -> Option<Record> {
+        reply.is_final_error().then(Record::without_effect)
     }
 
     fn encode(&self, record: &Record) -> Result<Entry, String> {
