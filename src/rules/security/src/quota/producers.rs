@@ -9,6 +9,9 @@
 //! application does not hold up the sound ones beside it. A client on an address that has created
 //! its share gets half the allowance, and a client that has created its own share gets none. So new
 //! addresses and client ids gain no more than one allowance.
+//!
+//! A producer that has had its turn gets the entries of its other partitions at once. They still
+//! count against the pace, so the next producer waits for them.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -31,6 +34,8 @@ const PACE_MAX: Duration = Duration::from_secs(1);
 const ALLOWANCE_MIN: usize = 10;
 /// The most refused batches that are remembered.
 const REFUSED_MAX: usize = 50_000;
+/// The most producers whose turn is remembered.
+const ADMITTED_MAX: usize = 10_000;
 /// A producer that has not repeated a refused batch for this long has given it up.
 const RETRY_WITHIN: Duration = Duration::from_secs(30);
 
@@ -94,6 +99,8 @@ pub struct ProducerBudget {
     clients: Counts<ProducerOwner>,
     /// For each user that is slowed, when its pace has caught up with the entries that it got.
     paid_at: BTreeMap<Principal, Instant>,
+    /// The producers of slowed users that have had a turn, and when they last got an entry.
+    admitted: BTreeMap<ProducerId, Instant>,
     /// The earliest refused batch of each entry, and when it was refused last.
     refused: BTreeMap<(ProducerId, TopicIdPartition), (FirstBatch, Instant)>,
     /// Until then, producers may repeat batches for which `refused` had no room.
@@ -111,6 +118,7 @@ impl ProducerBudget {
             hosts: Counts(BTreeMap::new()),
             clients: Counts(BTreeMap::new()),
             paid_at: BTreeMap::new(),
+            admitted: BTreeMap::new(),
             refused: BTreeMap::new(),
             incomplete_until: now,
         }
@@ -165,7 +173,7 @@ impl ProducerBudget {
 
         let is_slowed = held >= self.entries_max && self.is_cause(&owner.principal);
         let may_overtake = now < self.incomplete_until && batch.sequence != Sequence(0);
-        if !is_slowed || (!may_overtake && self.take_turn(owner, now)) {
+        if !is_slowed || (!may_overtake && self.take_turn(owner, batch.entry.0, now)) {
             self.refused.remove(&batch.entry);
             return true;
         }
@@ -229,7 +237,7 @@ impl ProducerBudget {
     }
 
     /// Takes one entry from the pace of a user, unless `owner` would be too far ahead of it.
-    fn take_turn(&mut self, owner: &ProducerOwner, now: Instant) -> bool {
+    fn take_turn(&mut self, owner: &ProducerOwner, producer: ProducerId, now: Instant) -> bool {
         let full = (self.entries_max / SHARES_MIN).max(ALLOWANCE_MIN);
         let host = (owner.principal.clone(), owner.host);
         let allowance = if !self.hosts.has_share(&host, self.entries_max) {
@@ -242,10 +250,18 @@ impl ProducerBudget {
 
         let pace = (self.expiration / self.entries_max as u32).min(PACE_MAX);
         let paid_at = self.paid_at.entry(owner.principal.clone()).or_insert(now);
-        if *paid_at > now.after(pace * allowance as u32) {
+        let is_recent = |admitted_at: &Instant| now.since(*admitted_at) < RETRY_WITHIN;
+        let has_had_turn = self.admitted.get(&producer).is_some_and(is_recent);
+        if !has_had_turn && *paid_at > now.after(pace * allowance as u32) {
             return false;
         }
         *paid_at = now.max(*paid_at).after(pace);
+
+        // Ids are given out in ascending order, so the first one is probably the oldest.
+        self.admitted.insert(producer, now);
+        if self.admitted.len() > ADMITTED_MAX {
+            self.admitted.pop_first();
+        }
         true
     }
 }
@@ -340,9 +356,19 @@ mod tests {
         }
 
         fn send(&mut self, owner: ProducerOwner, producer: i64, sequence: i32) -> bool {
+            self.send_to(0, owner, producer, sequence)
+        }
+
+        fn send_to(
+            &mut self,
+            index: i32,
+            owner: ProducerOwner,
+            producer: i64,
+            sequence: i32,
+        ) -> bool {
             let partition = TopicIdPartition {
                 topic_id: TopicId::ONE,
-                partition: PartitionIndex(0),
+                partition: PartitionIndex(index),
             };
             let batch = FirstBatch {
                 entry: (ProducerId(producer), partition),
@@ -386,6 +412,14 @@ mod tests {
         let mut broker = Broker::flooded(|_| owner("ann", 1, "app"));
         assert_eq!(broker.held, 2001);
         assert!((5000..5100).all(|id| broker.send(owner("ann", 1, "shop"), id, 0)));
+    }
+
+    #[test]
+    fn one_producer_gets_all_its_partitions_and_the_next_one_waits_for_them() {
+        let shop = || owner("ann", 2, "shop");
+        let mut broker = Broker::flooded(|_| owner("ann", 1, "app"));
+        assert!((0..500).all(|index| broker.send_to(index, shop(), 5000, 0)));
+        assert!(!broker.send(shop(), 5001, 0));
     }
 
     #[test]

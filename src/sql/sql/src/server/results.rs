@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use milena_access::{Caller, Need, Operation};
 use milena_http::{Response, streamed};
+use milena_machine::SharedLimit;
 use milena_runtime::sync::{mpsc, oneshot};
 use milena_runtime::{Lane, select};
 use milena_sql_core::Parsed;
@@ -222,7 +223,13 @@ impl Server {
 
         let is_admitted = self
             .transient
-            .with(|all| all.len() < queries_max && all.insert(id.clone(), transient).is_none())
+            .with(|all| {
+                let mut limit = SharedLimit::new(queries_max);
+                for running in all.values() {
+                    limit.take(&running.caller.principal(), 1);
+                }
+                limit.room(&caller.principal()) > 0 && all.insert(id.clone(), transient).is_none()
+            })
             .await;
         if !is_admitted {
             return Err(Error::Unavailable(format!(
