@@ -52,6 +52,10 @@ impl ConfigSources for Confined<'_> {
         self.paths.borrow_mut().push(path.to_owned());
         self.sources.file_within(path, &self.rules)
     }
+
+    fn real_path(&self, path: &str) -> String {
+        self.sources.real_path(path)
+    }
 }
 
 /// Neither files nor environment variables.

@@ -155,12 +155,12 @@ impl Side for ServerConfig {
         }
 
         // Java would take the system's CAs, and so accept a certificate that anyone can get.
-        if !has_trust_store(settings) {
+        if !has_trust_store(settings) && settings.client_auth == ClientAuth::Required {
             return Err(TlsError(
                 "ssl.client.auth needs ssl.truststore.location with the CA of the clients".into(),
             ));
         }
-        Ok(true)
+        Ok(has_trust_store(settings))
     }
 
     fn build(settings: &TlsSettings, parts: Parts) -> Result<ServerConfig, TlsError> {
@@ -172,6 +172,13 @@ impl Side for ServerConfig {
             .with_protocol_versions(&parts.versions)
             .map_err(unusable)?;
         let builder = match parts.trust {
+            _ if settings.client_auth == ClientAuth::Requested && !has_trust_store(settings) => {
+                tracing::warn!(
+                    "ssl.client.auth=requested has no effect without ssl.truststore.location: no \
+                     client is asked for a certificate"
+                );
+                builder.with_no_client_auth()
+            }
             Some(trust) if settings.client_auth != ClientAuth::None => {
                 let verifier = OfClients::new(trust, settings.client_auth == ClientAuth::Required);
                 builder.with_client_cert_verifier(Arc::new(verifier))

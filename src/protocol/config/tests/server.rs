@@ -77,6 +77,27 @@ fn the_standard_authorizer_has_super_users() {
 }
 
 #[test]
+fn a_super_user_that_names_nobody_gets_a_warning() {
+    for (users, advice) in [
+        ("User:admin, User:ann", Some("semicolons")),
+        ("User:ann;user:admin", Some("as `User`")),
+        ("User:CN=a,OU=b;User:ann", None),
+    ] {
+        let (_, warnings) = load(&format!(
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
+             super.users={users}\n"
+        ));
+        let warning = warnings.iter().find(|line| line.contains("super.users"));
+        assert_eq!(warning.is_some(), advice.is_some(), "{users}");
+        assert!(
+            warning
+                .zip(advice)
+                .is_none_or(|(line, advice)| line.contains(advice))
+        );
+    }
+}
+
+#[test]
 fn kafkas_combined_server_properties_are_accepted() {
     let (config, warnings) = load(
         "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.bootstrap.servers=localhost:9093\n\

@@ -50,6 +50,10 @@ impl ConfigSources for LocalSources {
         Some(value)
     }
 
+    fn real_path(&self, path: &str) -> String {
+        real_path(path).to_string_lossy().into_owned()
+    }
+
     fn file_within(&self, path: &str, rules: &PathRules) -> Result<Option<Vec<u8>>, String> {
         milena_host::read_confined(path, rules).map_err(|error| match ForbiddenPath::of(&error) {
             Some(reason) => reason.to_string(),

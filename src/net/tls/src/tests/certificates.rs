@@ -255,6 +255,11 @@ fn a_client_without_a_certificate_is_refused_only_where_one_is_required() {
             world.acceptor(MUTUAL).await,
             "needs ssl.truststore.location",
         );
+
+        let requested = "keystore.location=server.pem; client.auth=requested";
+        let acceptor = world.acceptor(requested).await.unwrap();
+        let anonymous = world.server_name(&acceptor, "truststore.location=ca.crt", "localhost");
+        anonymous.await.unwrap();
     });
 }
 

@@ -39,7 +39,32 @@ pub(super) fn check(
 
         warnings.push(unused.warning());
     }
+
+    let super_users = config
+        .authorizer
+        .iter()
+        .flat_map(|authorizer| &authorizer.super_users);
+    for user in super_users {
+        if let Some(advice) = mistake_in(user) {
+            let origin = settings.origin("super.users").prefix();
+            warnings.push(format!(
+                "{origin}an entry of `super.users` probably names nobody: {advice}"
+            ));
+        }
+    }
     Ok(())
+}
+
+/// What to do about a super user that no login is likely to match. A name may have commas.
+fn mistake_in(principal: &str) -> Option<&'static str> {
+    let has_type = |text: &str| text.trim().to_ascii_lowercase().starts_with("user:");
+    if principal.split(',').skip(1).any(has_type) {
+        Some("separate several with semicolons")
+    } else if has_type(principal) && !principal.starts_with("User:") {
+        Some("write its type as `User`")
+    } else {
+        None
+    }
 }
 
 /// The security keys without effect.

@@ -27,6 +27,10 @@ pub trait ConfigSources {
         let _ = rules;
         self.file(path)
     }
+    /// `path` with its symbolic links resolved. The default is for sources that have none.
+    fn real_path(&self, path: &str) -> String {
+        path.to_owned()
+    }
 }
 
 /// Replaces the variables in the values of `settings`, and reads the passwords whose files the
@@ -209,6 +213,17 @@ impl AllowedPaths {
             path.starts_with('/') && self.0.iter().any(|allowed| names.starts_with(allowed));
         is_allowed.then(|| format!("/{}", names.join("/")))
     }
+
+    /// Whether the admitted `file` is still allowed once its links are followed (KAFKA-20700).
+    fn contains_target(&self, file: &str, sources: &dyn ConfigSources) -> bool {
+        let target = normal(&sources.real_path(file));
+        let contains = |allowed: &Vec<String>| {
+            let real = sources.real_path(&format!("/{}", allowed.join("/")));
+            // A file that does not exist has no other path.
+            target.starts_with(&normal(&real)) || target.starts_with(allowed)
+        };
+        self.0.is_empty() || self.0.iter().any(contains)
+    }
 }
 
 /// The components of an absolute `path`, with `..` resolved.
@@ -347,6 +362,17 @@ impl Kind {
             ))),
         };
 
+        let read = |paths: &AllowedPaths, file: &str| {
+            if !paths.contains_target(file, sources) {
+                return Err(Missing::Unset(format!(
+                    "config.providers.{provider}.param.allowed.paths does not allow the target of \
+                     the link {file}"
+                )));
+            }
+            let unreadable = |error| Missing::Unreadable(format!("{file}: {error}"));
+            sources.file(file).map_err(unreadable)
+        };
+
         match self {
             Kind::Nothing => unset(format!("config.providers.{provider}.class is not set")),
             Kind::Unsupported => Err(Missing::Unreadable(unsupported(provider))),
@@ -370,9 +396,7 @@ impl Kind {
             }
             Kind::File(paths) => {
                 let path = &allowed(paths)?;
-                let bytes = sources
-                    .file(path)
-                    .map_err(|error| Missing::Unreadable(format!("{path}: {error}")))?;
+                let bytes = read(paths, path)?;
                 let bytes =
                     bytes.ok_or_else(|| Missing::Unreadable(format!("there is no file {path}")))?;
                 let settings = read_properties(&bytes, path)
@@ -388,9 +412,7 @@ impl Kind {
                 let bytes = if key.contains('/') || matches!(*key, "" | "." | "..") {
                     None
                 } else {
-                    sources
-                        .file(&file)
-                        .map_err(|error| Missing::Unreadable(format!("{file}: {error}")))?
+                    read(paths, &file)?
                 };
 
                 match bytes {
@@ -430,6 +452,14 @@ mod tests {
                 "/secrets/data" => Ok(Some(b"/from/directory\n".to_vec())),
                 "/secrets/locked" => Err("permission denied".to_owned()),
                 _ => Ok(None),
+            }
+        }
+
+        fn real_path(&self, path: &str) -> String {
+            match path {
+                "/secrets/data" => "/secrets/..data/data".to_owned(),
+                "/secrets/outside" => "/etc/shadow".to_owned(),
+                _ => path.to_owned(),
             }
         }
     }
@@ -588,6 +618,18 @@ mod tests {
         let value = "${file:/secrets/link/../all.properties:data},${dir:/secrets/link/..:data}";
         let config = load(&format!("{PROVIDERS}{paths}log.dirs={value}")).unwrap();
         assert_eq!(config.log_dirs, ["/from/file", "/from/directory"]);
+    }
+
+    #[test]
+    fn no_link_leads_out_of_the_allowed_paths() {
+        for (provider, value) in [
+            ("file", "${file:/secrets/outside:root}"),
+            ("dir", "${dir:/secrets:outside}"),
+        ] {
+            let paths = format!("config.providers.{provider}.param.allowed.paths=/secrets");
+            let message = refused(&format!("{paths}\nlog.dirs={value}"));
+            assert!(message.contains("the target of the link"), "{message}");
+        }
     }
 
     #[test]
