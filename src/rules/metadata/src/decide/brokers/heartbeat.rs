@@ -176,8 +176,9 @@ fn update_state(
         session.heartbeat_interval = now.monotonic.since(last);
     }
 
-    // The heartbeat proves that the process is alive.
-    session.last_contact = Some(now.monotonic);
+    // The heartbeat proves that the process is alive. One that may stop now must not keep its
+    // successor from registering.
+    session.last_contact = (next != ControlState::ShutdownNow).then_some(now.monotonic);
     session.has_heartbeat = true;
     session.has_ended = false;
 

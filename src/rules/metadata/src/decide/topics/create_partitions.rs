@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use milena_probe::{always, sometimes};
 use milena_security::acl::{Access, Operation, ResourceType};
 use milena_tiering::METADATA_TOPIC;
+use milena_types::internal_topics::is_internal;
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
 use milena_wire::messages::create_partitions_request::{
@@ -120,6 +121,10 @@ fn create(
 
     let existing = topic.partitions.len();
     let additional = additional(topic, requested)?;
+    if is_internal(topic.name.as_str()) {
+        let message = "Brokers find coordinators by the number of partitions of this topic.";
+        return Err(ApiError::new(ErrorCode::InvalidTopicException, message));
+    }
     if additional > room {
         let message = "Excessively large number of partitions per request.";
         return Err(ApiError::new(ErrorCode::PolicyViolation, message));

@@ -24,6 +24,12 @@ fn registers_early(found: &Difference<'_>) -> bool {
         .before
         .get(&format!("broker {broker}"))
         .ends_with("stopping");
+    // A broker that leads nothing may stop at once, and the metadata never shows it as stopping.
+    let own_beat = format!("beat {broker} ");
+    let mut lines = found.earlier.iter();
+    let last_beat = lines.rfind(|line| line.starts_with(&own_beat));
+    let has_stopped = last_beat.is_some_and(|line| line.contains("| ok fenced stop"));
+
     let mut since_heard = found
         .earlier
         .iter()
@@ -32,7 +38,7 @@ fn registers_early(found: &Difference<'_>) -> bool {
 
     found.kafka.get("answer") == "DUPLICATE_BROKER_REGISTRATION"
         && found.milena.get("answer") == "ok"
-        && (is_stopping || since_heard.any(|line| line.starts_with("failover")))
+        && (is_stopping || has_stopped || since_heard.any(|line| line.starts_with("failover")))
 }
 
 fn stays_fenced(found: &Difference<'_>) -> bool {
