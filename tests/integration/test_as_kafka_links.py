@@ -1,30 +1,34 @@
 """A leader that its followers cannot reach, while its producers and the controller still can."""
 
 import select
-import shutil
 import signal
 import socket
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 
 import pytest
 from harness import programs
-from harness.lab import Lab, Settings, free_port, run
+from harness.lab import Settings, free_port
+from harness.link import Link, errors, request
 from harness.waiting import until, until_equal
-from proofs.sick_node.faults import Disk
 
 from .test_as_kafka_logs import Node, batch
 from .test_as_kafka_replication import Brokers
 
 POLL_SECONDS = 0.05
+STAYS = "it keeps leading where no follower gets the records"
 
 
 @contextmanager
-def relay(port: int, target: int) -> Iterator[None]:
-    """Passes connections at `port` on to `target`. Afterwards they are closed, and new ones are refused."""
+def relay(port: int, target: int) -> Iterator[threading.Event]:
+    """Passes connections at `port` on to `target`. Afterwards they are closed, and new ones are refused.
+
+    Once the event is set, only the open connections work.
+    """
     has_ended = threading.Event()
+    closes_new = threading.Event()
 
     def pass_on(client: socket.socket) -> None:
         with suppress(OSError), client, socket.create_connection(("127.0.0.1", target)) as server:
@@ -38,13 +42,17 @@ def relay(port: int, target: int) -> Iterator[None]:
     def accept() -> None:
         while not has_ended.is_set():
             if select.select([listener], [], [], POLL_SECONDS)[0]:
-                threading.Thread(target=pass_on, args=[listener.accept()[0]], daemon=True).start()
+                client = listener.accept()[0]
+                if closes_new.is_set():
+                    client.close()
+                else:
+                    threading.Thread(target=pass_on, args=[client], daemon=True).start()
 
     with socket.create_server(("127.0.0.1", port)) as listener:
         accepting = threading.Thread(target=accept)
         accepting.start()
         try:
-            yield
+            yield closes_new
         finally:
             has_ended.set()
             accepting.join()
@@ -87,12 +95,10 @@ def test_a_leader_that_is_alone_in_its_isr_is_replaced_only_if_no_record_is_lost
             refusals = leader.produce("t", batch("alone"), acks=acks, timeout=100)
             assert bool(refusals) == (acks == -1)
             if refusals:
-                cluster.until_in_sync(2, 3)
+                until("another one leads", lambda: cluster.partition()["LeaderId"] in (2, 3))
                 return
 
-            # This outlasts the patience with a leader whose followers are still in its ISR.
-            until("it is sidelined", lambda: "this broker is sidelined" in cluster.log(1))
-            time.sleep(13)
+            until("it says why it stays", lambda: STAYS in cluster.log(1))
             assert cluster.partition()["LeaderId"] == 1
 
         with relay(port, cluster.ports[1]):
@@ -100,37 +106,34 @@ def test_a_leader_that_is_alone_in_its_isr_is_replaced_only_if_no_record_is_lost
             until("it is committed", lambda: "alone" in cluster.milena("consume", "t", "--from", "beginning", "--exit", "--json"))
 
 
-@pytest.mark.parametrize("remedy", ["none", "restart", "move"])
-def test_a_long_network_fault_sets_aside_what_only_the_leader_has(remedy: str) -> None:
+def test_a_long_network_fault_costs_no_record_that_only_the_leader_has() -> None:
     port = free_port()
-    behind_relay = {"advertised.listeners": f"PLAINTEXT://127.0.0.1:{port}"}
-    with Brokers(programs.milena(), nodes=3, settings=lambda node: behind_relay if node == 1 else {}) as cluster:
-        with relay(port, cluster.ports[1]):
+    # Clients have a listener of their own, so that `doctor` reaches the leader.
+    peers = {node: free_port() for node in (1, 2, 3)}
+
+    class TwoListeners(Brokers):
+        def basics(self, node: int) -> dict[str, object]:
+            basics = super().basics(node)
+            return {
+                **basics,
+                "listeners": f"{basics['listeners']},BROKERS://127.0.0.1:{peers[node]}",
+                "advertised.listeners": f"PLAINTEXT://127.0.0.1:{self.ports[node]},BROKERS://127.0.0.1:{port if node == 1 else peers[node]}",
+                "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT",
+                "inter.broker.listener.name": "BROKERS",
+            }
+
+    with TwoListeners(programs.milena(), nodes=3) as cluster, closing((leader := Node(cluster)).link):
+        with relay(port, peers[1]):
             cluster.until_listed(1, 2, 3)
             cluster.create([1, 2, 3], min_isr=1)
             cluster.write(range(1))
 
-        leader = Node(cluster)
-        with closing(leader.link):
-            time.sleep(2 * POLL_SECONDS)
-            assert not leader.produce("t", batch("alone"), acks=1)
-            until("it is sidelined", lambda: "this broker is sidelined" in cluster.log(1))
+        assert not leader.produce("t", batch("alone"), acks=1)
+        until("doctor says why it stays", lambda: STAYS in " ".join(cluster.milena("doctor").split()))
+        assert not leader.produce("t", batch("alone"), acks=1)
 
-            if remedy == "restart":
-                until("it is prepared", (cluster.volume(1) / ".milena-sidelined-epochs").exists)
-                cluster.processes[1].kill(signal.SIGKILL)
-                cluster.start(1)
-            elif remedy == "move":
-                assert not cluster.reassign([2, 3])
-            until("the log says so", lambda: "acknowledged records were set aside" in cluster.log(1))
-
-        [directory] = cluster.volume(1).glob("t-0.*-stray")
-        assert any(b"alone" in file.read_bytes() for file in directory.iterdir())
-
-        with relay(port, cluster.ports[1]):
-            until("doctor counts it", lambda: "has set aside 1 acknowledged record" in cluster.milena("doctor"))
-            shutil.rmtree(directory)
-            until("doctor forgets it", lambda: "acknowledged record" not in cluster.milena("doctor"))
+        with relay(port, peers[1]):
+            until_equal("the committed records", lambda: cluster.milena("consume", "t", "--from", "beginning", "--exit", "--json").count("alone"), 2)
 
 
 def test_a_move_keeps_set_aside_files_that_a_crash_has_left_inside_the_log() -> None:
@@ -154,43 +157,51 @@ def test_a_move_keeps_set_aside_files_that_a_crash_has_left_inside_the_log() -> 
         assert [file.read_text() for file in volume.glob("t-0.*-stray/*.aside")] == ["alone"]
 
 
-def test_a_move_keeps_the_whole_log_if_a_full_disk_cannot_set_records_aside(lab: Lab) -> None:
+def test_one_broken_link_does_not_cost_a_leader_its_partition() -> None:
     port = free_port()
-    disk = Disk(lab, "disk")
-    first = {"advertised.listeners": f"PLAINTEXT://127.0.0.1:{port}", "log.dirs": disk.path / "data", "metadata.log.dir": lab.folder / "metadata"}
-    with Brokers(programs.milena(), nodes=3, settings=lambda node: first if node == 1 else {}) as cluster:
+    lag = {"replica.lag.time.max.ms": 7000}
+    first = {**lag, "advertised.listeners": f"PLAINTEXT://127.0.0.1:{port}"}
+    with Brokers(programs.milena(), nodes=3, settings=lambda node: first if node == 1 else lag) as cluster:
         with relay(port, cluster.ports[1]):
             cluster.until_listed(1, 2, 3)
-            cluster.create([1, 2, 3], min_isr=1)
+            cluster.create([1, 2], min_isr=1)
             cluster.write(range(1))
 
         leader = Node(cluster)
         with closing(leader.link):
-            time.sleep(2 * POLL_SECONDS)
-            # Together, they are larger than the space that a node holds in reserve.
-            for _ in range(3):
-                assert not leader.produce("t", batch("alone", size=900_000), acks=1)
-            until("it is prepared", (disk.path / "data/.milena-sidelined-epochs").exists)
-
-        with disk.full():
-            assert not cluster.reassign([2, 3])
-            until("the replica is gone", lambda: not (disk.path / "data/t-0").exists())
-
-        [directory] = disk.path.glob("data/t-0.*-stray")
-        assert run([programs.milena(), "cluster", "aside", "read", directory]).count("alone") == 3
+            assert not leader.produce("t", batch("waits for the follower to leave"))
+        assert cluster.partition()["LeaderId"] == 1
 
 
-def test_a_follower_that_reaches_nobody_does_not_cost_its_leader_the_partition() -> None:
-    ports = {2: free_port(), 3: free_port()}
+def test_brokers_that_cannot_make_new_connections_outlive_a_third_one() -> None:
+    ports = {node: free_port() for node in (1, 2, 3)}
 
     def settings(node: int) -> Settings:
-        return {"advertised.listeners": f"PLAINTEXT://127.0.0.1:{ports[node]}"} if node in ports else {}
+        return {"advertised.listeners": f"PLAINTEXT://127.0.0.1:{ports[node]}"}
 
-    with Brokers(programs.milena(), nodes=3, settings=settings) as cluster:
-        with relay(ports[2], cluster.ports[2]), relay(ports[3], cluster.ports[3]):
-            cluster.until_listed(1, 2, 3)
-            cluster.create([2, 1], min_isr=1)
-            cluster.write(range(1))
+    with Brokers(programs.milena(), nodes=3, settings=settings) as cluster, ExitStack() as stack:
+        switches = [stack.enter_context(relay(port, cluster.ports[node])) for node, port in ports.items()]
+        cluster.until_listed(1, 2, 3)
+        cluster.create([1, 2, 3], min_isr=2)
 
-        until("one is sidelined", lambda: "this broker is sidelined" in cluster.log(1) + cluster.log(2))
-        assert "this broker is sidelined" not in cluster.log(2)
+        # Each broker follows both others.
+        others = [{"BrokerIds": [2, 1, 3]}, {"BrokerIds": [3, 1, 2]}]
+        assert not errors(cluster.ask("CreatePartitions", TimeoutMs=60_000, Topics=[{"Name": "t", "Count": 3, "Assignments": others}]))
+
+        def all_take_records(*leaders: int) -> bool:
+            for index, node in enumerate(leaders):
+                data = {"Name": "t", "PartitionData": [{"Index": index, "Records": batch("all")}]}
+                with closing(Link(cluster.ports[node])) as link:
+                    if errors(link.exchange(request("Produce", 7, Acks=-1, TimeoutMs=1000, TopicData=[data]))):
+                        return False
+            return True
+
+        until("all take records", lambda: all_take_records(1, 2, 3))
+        for closes_new in switches:
+            closes_new.set()
+        cluster.processes[3].freeze()
+
+        cluster.until_listed(1, 2)
+        until("all take records again", lambda: all_take_records(1, 2, 1))
+        assert "this broker is sidelined" not in cluster.log(1) + cluster.log(2)
+        cluster.processes[3].kill(signal.SIGKILL)

@@ -305,3 +305,20 @@ def test_a_lone_node_that_gets_company_names_the_offsets_with_one_copy() -> None
         with cluster:
             cluster.until_listed(1, 2)
             until("doctor names both topics", lambda: "__consumer_offsets (1), __share_group_state (1)" in cluster.milena("doctor"))
+
+
+def test_the_topic_of_groups_gets_no_more_partitions() -> None:
+    with Brokers(programs.milena(), nodes=1, settings=lambda _: {"offsets.topic.replication.factor": 1, "offsets.topic.num.partitions": 2}) as cluster:
+        until("there is a coordinator", lambda: not errors(cluster.ask("FindCoordinator", CoordinatorKeys=["g"])))
+        more = {"Name": "__consumer_offsets", "Count": 3, "Assignments": None}
+        [result] = cluster.ask("CreatePartitions", TimeoutMs=60_000, Topics=[more])["Results"]
+        assert "find coordinators by the number of partitions" in result["ErrorMessage"]
+
+
+def test_a_start_says_that_the_stored_minimum_of_replicas_hides_that_of_its_file() -> None:
+    with Brokers(programs.milena(), nodes=1, settings=lambda _: {"min.insync.replicas": 2}) as cluster:
+        assert "has no effect" not in cluster.log(1)
+        cluster.milena("cluster", "alter", "--set", "min.insync.replicas=1")
+        cluster.processes[1].kill(signal.SIGTERM)
+        cluster.start(1)
+        until("it says so", lambda: "min.insync.replicas=2 has no effect, as the cluster has stored the value 1" in cluster.log(1))

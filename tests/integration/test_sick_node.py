@@ -58,11 +58,25 @@ def test_a_sick_node_steps_aside_and_returns(lab: Lab, sickness: str, is_control
         # A tool that asks only once gets an answer, also from the sick node.
         assert TOPIC in Producer({"bootstrap.servers": cluster.addresses[f"client{node}"]}).list_topics().topics
         until("doctor names the cause", lambda: cause in output_of("doctor"))
-        until("explain names the cause", lambda: cause in output_of("explain", "topic", TOPIC))
+        if sickness == "unreachable":
+            until("it still follows", lambda: all(len(partition["isr"]) == 3 for partition in partitions(cluster, TOPIC)))
+        else:
+            until("explain names the cause", lambda: cause in output_of("explain", "topic", TOPIC))
         until("the list of brokers shows it", lambda: output_of("cluster", "brokers").count("sidelined") == 1)
 
     until("all are in sync", lambda: all(len(partition["isr"]) == 3 for partition in partitions(cluster, TOPIC)))
     until("doctor is calm", lambda: "stay out of the ISR" not in output_of("doctor"))
+    traffic.check()
+
+
+def test_a_leader_with_a_hung_disk_hands_over_all_that_it_has_taken_with_acks_1(lab: Lab) -> None:
+    nodes = Nodes(lab, NO_LAG_LIMIT)
+    traffic = Traffic(nodes.cluster, {**PATIENT_PRODUCER, "enable.idempotence": False, "acks": 1})
+    node = nodes.choose(is_controller=False)
+
+    with nodes.sick(node, "hung"):
+        nodes.cluster.nodes[node].until_printed("this broker is sidelined")
+        traffic.until_prompt()
     traffic.check()
 
 
@@ -146,6 +160,21 @@ def test_a_paused_controller_fences_nobody(lab: Lab) -> None:
         cluster.nodes[1].process.send_signal(signal.SIGCONT)
         time.sleep(2)
     assert partitions(cluster, "t") == before
+
+
+def test_a_paused_node_with_both_roles_gets_a_whole_session_after_the_election(lab: Lab) -> None:
+    cluster = Cluster(lab, 3, settings={"broker.session.timeout.ms": 6000, "controller.quorum.fetch.timeout.ms": 5000})
+    cluster.milena("topic", "create", "t", "--partitions", "3")
+    leaders = [partition["leader"] for partition in partitions(cluster, "t")]
+    active = cluster.nodes[int(json.loads(cluster.milena("cluster", "status", "--json"))["leader"])]
+
+    # This is longer than a session, and far shorter than a session after an election.
+    active.process.send_signal(signal.SIGSTOP)
+    time.sleep(7.5)
+    active.process.send_signal(signal.SIGCONT)
+
+    cluster.milena("topic", "create", "later")
+    assert [partition["leader"] for partition in partitions(cluster, "t")] == leaders
 
 
 def test_a_broker_starts_under_a_slow_controller(lab: Lab) -> None:

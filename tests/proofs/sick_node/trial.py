@@ -71,6 +71,7 @@ class Traffic:
 
         common: dict[str, Any] = {"bootstrap.servers": cluster.bootstrap, "log_level": 2}
         self._cluster = cluster
+        self._is_idempotent = producer_settings.get("enable.idempotence", True)
         self._producer = Producer({**common, "enable.idempotence": True, **producer_settings})
         self._consumer = Consumer({**common, "group.id": "readers", "auto.offset.reset": "earliest"})
         self._is_writing = True
@@ -99,12 +100,12 @@ class Traffic:
         return self.acknowledged.get(number, time.monotonic()) - self.sent[number]
 
     def check(self) -> None:
-        """Stops writing. Each record must be acknowledged, read by the group, and stored once."""
+        """Stops writing. Each record must be acknowledged, read by the group, and stored: once, if the producer is idempotent."""
         self._is_writing = False
         until("all is acknowledged and read", lambda: len(self.sent) == len(self.acknowledged) == len(self.consumed))
 
         stored = sorted(int(record["value"]) for record in self._cluster.records(TOPIC))
-        assert stored == list(range(len(self.sent)))
+        assert (stored if self._is_idempotent else sorted(set(stored))) == list(range(len(self.sent)))
 
     def _run(self) -> None:
         self._consumer.subscribe([TOPIC])

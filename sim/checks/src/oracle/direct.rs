@@ -23,7 +23,7 @@ pub(crate) const BUSY_CLUSTER: Rule = rule(
 );
 pub(crate) const LONE_RECORDS: Rule = rule(
     "lone-records",
-    "What a sidelined leader has acknowledged alone stays in its topic, or is set aside",
+    "What a sick leader has acknowledged with acks=1 stays in its topic, whether it hands over or not",
 );
 pub(crate) const SKIPPED_JOB: Rule = rule(
     "skipped-job",

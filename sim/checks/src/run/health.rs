@@ -63,14 +63,6 @@ pub(super) fn check_nothing_set_aside(context: &RunContext, plan: &Plan) {
         return;
     }
 
-    // A sidelined leader also keeps records that were never committed, under the same kind of name.
-    let world = &context.cluster.world;
-    if world.has_reached("a sidelined leader set uncommitted records aside")
-        && !world.has_reached("a follower set committed records aside")
-    {
-        return;
-    }
-
     let is_needless = |name: &String| {
         let mut lossless = plan
             .partitions()

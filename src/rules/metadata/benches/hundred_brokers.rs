@@ -69,7 +69,7 @@ impl Controller {
             records: 0,
             bytes: 0,
         };
-        let outcome = controller.core.activate(controller.time(), None);
+        let outcome = controller.core.activate(controller.time());
         controller.apply(&outcome.records);
         controller
     }

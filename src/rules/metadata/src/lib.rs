@@ -88,8 +88,8 @@ pub use settings::{
     ConfigRules, NoRules, SecuritySettings, Settings, TokenRules, TopicConfigEntry,
 };
 pub use sickness::{
-    BrokerCondition, Comeback, DiskSymptoms, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict,
-    is_kept_out,
+    BrokerCondition, Comeback, DiskSymptoms, Handover, LeaderClaim, Sickness, Sidelined, Symptoms,
+    Verdict, is_kept_out,
 };
 pub use state::{CommittedReply, Metadata, RequestInput, Token};
 pub use topic_name::check_topic_name;

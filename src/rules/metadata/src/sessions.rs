@@ -1,11 +1,10 @@
 //! The brokers' sessions: when the controller last heard from each broker. Soft state: after a
-//! failover, every unfenced broker gets a full session timeout, except the previous controller,
-//! whose silence is already known. Sessions must never influence an image directly.
+//! failover, every unfenced broker gets a full session timeout. Sessions
+//! must never influence an image directly.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use milena_probe::always;
 use milena_types::{BrokerEpoch, Instant, NodeId, Offset, Uuid};
 
 use crate::image::{Broker, Image};
@@ -66,33 +65,14 @@ impl Sessions {
     }
 
     /// Starts over at `now`, when this controller becomes active: every unfenced broker counts as
-    /// just heard from. Only the silence of `predecessor`, the previous controller, is known, so
-    /// its session continues. At least a quarter of it remains, because that node may be alive and
-    /// must find the new controller first.
-    pub(crate) fn restart(
-        &mut self,
-        image: &Image,
-        now: Instant,
-        predecessor: Option<(NodeId, Instant)>,
-    ) {
+    /// just heard from.
+    pub(crate) fn restart(&mut self, image: &Image, now: Instant) {
         self.brokers.clear();
         for broker in image.brokers() {
             self.register(broker.id, broker.epoch);
-            if broker.fenced {
-                continue;
+            if !broker.fenced {
+                self.get_mut(broker.id, broker.epoch).last_contact = Some(now);
             }
-
-            let contact = match predecessor {
-                Some((id, silent_since)) if id == broker.id => {
-                    silent_since.max(now.before(self.timeout * 3 / 4))
-                }
-                _ => now,
-            };
-            always!(
-                contact <= now,
-                "the predecessor was heard from in the future"
-            );
-            self.get_mut(broker.id, broker.epoch).last_contact = Some(contact);
         }
     }
 

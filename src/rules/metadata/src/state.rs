@@ -105,15 +105,9 @@ impl Metadata {
     }
 
     /// Makes this the active controller at `now`. Returns the first records if the log is new.
-    /// Every broker gets a full session, except `predecessor`, the previous controller, with the
-    /// time of its last sign of life.
-    pub fn activate(
-        &mut self,
-        now: Now,
-        predecessor: Option<(NodeId, Instant)>,
-    ) -> MetadataOutcome {
-        self.sessions
-            .restart(&self.image, now.monotonic, predecessor);
+    /// Every broker gets a full session.
+    pub fn activate(&mut self, now: Now) -> MetadataOutcome {
+        self.sessions.restart(&self.image, now.monotonic);
         self.comparison
             .expect_reports(&self.settings, now.monotonic);
         self.balance_at = self

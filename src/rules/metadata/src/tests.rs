@@ -176,7 +176,7 @@ impl World {
             incarnations: 0,
             requester: None,
         };
-        let outcome = world.controller.activate(world.time(), None);
+        let outcome = world.controller.activate(world.time());
         world.commit(outcome.records);
         world
     }
@@ -191,7 +191,7 @@ impl World {
     /// Another controller becomes active.
     fn fail_over(&mut self) {
         self.controller = Metadata::new(self.controller.settings.clone(), self.replayed.clone());
-        assert_eq!(self.controller.activate(self.time(), None).records, []);
+        assert_eq!(self.controller.activate(self.time()).records, []);
     }
 
     /// Applies records like the shell, and replays them after a round trip through their encoding.

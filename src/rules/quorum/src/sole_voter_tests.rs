@@ -518,26 +518,6 @@ fn appends_are_allowed_only_in_the_leaders_epoch() {
 }
 
 #[test]
-fn a_leader_forgets_its_predecessor_when_it_resigns() {
-    let mut node = Quorum::new(setup(None, 0, 0));
-    let mut actions = Vec::new();
-    node.last_leader = Some((NodeId(7), NOW.monotonic));
-
-    for event in [
-        Event::Started,
-        Event::Persisted(voted(1)),
-        Event::Persisted(led(1)),
-        appended(0, 3, 1),
-    ] {
-        node.on_event(event, NOW, &mut actions);
-    }
-
-    assert_eq!(node.predecessor(), Some((NodeId(7), NOW.monotonic)));
-    node.on_event(Event::Resign, NOW, &mut actions);
-    assert_eq!((node.predecessor(), node.last_leader), (None, None));
-}
-
-#[test]
 fn setups_that_need_a_network_are_rejected_with_a_reason() {
     let alone = |ids: &[i32], local: i32| {
         let set = VoterSet::new(ids.iter().copied().map(voter).collect()).unwrap();

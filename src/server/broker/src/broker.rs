@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use milena_config::Origin;
 use milena_history::NodeMetrics;
 use milena_metalog::MetaLog;
 use milena_metrics::Report;
@@ -55,6 +56,7 @@ use crate::replication_throttles::Throttles;
 use crate::schema_validation::SchemaValidation;
 use crate::share::{DeadLetterWriter, ShareServices, Shares, inherited_letters};
 use crate::sickness::SicknessWatch;
+use crate::sickness::handovers::Handovers;
 use crate::snapshot::{Hosted, Snapshot};
 use crate::telemetry::Telemetry;
 use crate::tier::own_topics::METADATA_WRITER;
@@ -147,12 +149,33 @@ impl Broker {
             .timeout(broker.config.server.broker_session_timeout, is_listed)
             .await;
 
+        broker.warn_of_overridden_minimum();
+
         if broker.snapshot().await.opening.len() <= FEW_LOGS {
             let all_open = broker.metadata.until_all_open();
             let _ = runtime.timeout(START_OPENING_WAIT, all_open).await;
         }
 
         Ok(Arc::new(broker))
+    }
+
+    /// The first controller stores its `min.insync.replicas` for the cluster, which then hides
+    /// whatever an operator puts into the files.
+    fn warn_of_overridden_minimum(&self) {
+        const KEY: &str = "min.insync.replicas";
+
+        let server = &self.config.server;
+        let own = server.topic_defaults.min_insync_replicas.to_string();
+        let snapshot = self.metadata.snapshot_now();
+        if server.settings.origin(KEY) != Origin::Default
+            && let Some(stored) = snapshot.image.cluster_overrides().get(KEY)
+            && stored.trim() != own
+        {
+            tracing::warn!(
+                "{KEY}={own} has no effect, as the cluster has stored the value {stored}: change \
+                 that with `milena cluster alter --set {KEY}={own}`"
+            );
+        }
     }
 
     /// Creates all parts.
@@ -185,6 +208,7 @@ impl Broker {
             cache_memory: Default::default(),
             producer_memory: ProducerMemory::new(runtime, config.server.producer_entries_max),
             counters: Arc::new(PartitionCounters::new(runtime)),
+            handovers: Arc::new(Handovers::new(runtime)),
         };
 
         let reports = Arc::new(DirectoryReports {
@@ -202,7 +226,7 @@ impl Broker {
             &directories,
             &metadata,
             &recorder,
-            &services.counters,
+            &services.handovers,
         ));
         let lifecycle = Lifecycle {
             runtime: runtime.clone(),

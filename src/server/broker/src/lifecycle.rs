@@ -232,8 +232,11 @@ impl Lifecycle {
             self.usage.prepare();
         }
 
-        let verdict = Verdict::of(&answer).unwrap_or_default();
-        self.sickness.follow(verdict).await;
+        // A refusal has no verdict, and must not end a handover that may have taken place.
+        if answer.error_code == ErrorCode::None.code() {
+            let verdict = Verdict::of(&answer).unwrap_or_default();
+            self.sickness.follow(verdict).await;
+        }
         Some(answer)
     }
 

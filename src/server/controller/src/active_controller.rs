@@ -73,7 +73,7 @@ impl ActiveController {
 
     /// Logs the first records of this epoch.
     pub(crate) async fn activate(&mut self, log: &dyn Log, now: Now) -> Result<(), AppendFailed> {
-        let outcome = self.metadata.activate(now, log.predecessor());
+        let outcome = self.metadata.activate(now);
         always!(outcome.replies.is_empty(), "a reply without a request");
         self.append_all(log, outcome.records).await
     }

@@ -7,7 +7,7 @@ use milena_metalog::{
 };
 use milena_rpc::Request as Received;
 use milena_runtime::BoxFuture;
-use milena_types::{Instant, LeaderEpoch, NodeId, Offset, Timestamp};
+use milena_types::{LeaderEpoch, NodeId, Offset, Timestamp};
 use milena_wire::metadata_record::MetadataRecord;
 
 use crate::handler::Outcome;
@@ -31,9 +31,6 @@ pub(crate) trait Log: Send + Sync + 'static {
 
     /// The state of the quorum, while this node leads it.
     fn quorum(&self) -> BoxFuture<'_, Option<Quorum>>;
-
-    /// While this node leads: the previous leader, and since when that node is silent.
-    fn predecessor(&self) -> Option<(NodeId, Instant)>;
 }
 
 /// What the channel must know about the leader of the metadata log.
@@ -151,10 +148,6 @@ impl Log for MetaLog {
                 others: others.collect(),
             })
         })
-    }
-
-    fn predecessor(&self) -> Option<(NodeId, Instant)> {
-        MetaLog::predecessor(self)
     }
 }
 

@@ -15,7 +15,7 @@ use milena_metadata::{
 use milena_metalog::{AppendError, Leadership, MetaEvent, NotLeader};
 use milena_runtime::BoxFuture;
 use milena_runtime::sync::mpsc;
-use milena_types::{ErrorCode, Instant, LeaderEpoch, NodeId, Offset, Timestamp, Uuid};
+use milena_types::{ErrorCode, LeaderEpoch, NodeId, Offset, Timestamp, Uuid};
 use milena_wire::Str;
 use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use milena_wire::messages::broker_registration_request::{BrokerRegistrationRequest, Feature};
@@ -609,9 +609,6 @@ impl Log for TestLog {
     fn offer_snapshot(&self, _: &Image, _: Timestamp) {}
     fn quorum(&self) -> BoxFuture<'_, Option<milena_metadata::Quorum>> {
         Box::pin(std::future::ready(None))
-    }
-    fn predecessor(&self) -> Option<(NodeId, Instant)> {
-        None
     }
     fn subscribe(&self) -> Box<dyn Subscription> {
         Box::new(Reader(

@@ -8,7 +8,7 @@ use milena_probe::always;
 use milena_quorum::{Endpoint, Leadership, NotLeader, ReplicaKey, Request, SnapshotId, Voters};
 use milena_runtime::Disk;
 use milena_runtime::sync::{mpsc, oneshot};
-use milena_types::{ErrorCode, HighWatermark, Instant, LeaderEpoch, NodeId, Offset, Timestamp};
+use milena_types::{ErrorCode, HighWatermark, LeaderEpoch, NodeId, Offset, Timestamp};
 use milena_wire::metadata_record::MetadataRecord;
 
 use crate::driver::Append;
@@ -88,12 +88,6 @@ impl MetaLog {
     pub fn leader_endpoints(&self) -> Vec<Endpoint> {
         self.published
             .read_now(|state| state.quorum.leader_endpoints.clone())
-    }
-
-    /// While this node leads: the previous leader that it followed, if any, and since when that
-    /// node is silent.
-    pub fn predecessor(&self) -> Option<(NodeId, Instant)> {
-        self.published.read_now(|state| state.quorum.predecessor)
     }
 
     /// The state of all replicas. `None` if this node does not lead.

@@ -7,7 +7,7 @@ use milena_log::LogView;
 use milena_probe::always;
 use milena_quorum::{Endpoint, Leadership, SnapshotId, Voters};
 use milena_runtime::{Runtime, Shared, Signal};
-use milena_types::{HighWatermark, Instant, NodeId, Offset};
+use milena_types::{HighWatermark, Offset};
 
 use crate::metrics::QuorumMetrics;
 use crate::{MetaLogError, Stopped};
@@ -21,9 +21,6 @@ pub(crate) struct QuorumInfo {
     pub(crate) high_watermark: Option<HighWatermark>,
     /// The voters and the `kraft.version` in force. `None` before the core has started.
     pub(crate) voters: Option<Voters>,
-    /// While this node leads: the previous leader that it followed, if any, and since when that
-    /// node is silent.
-    pub(crate) predecessor: Option<(NodeId, Instant)>,
 }
 
 /// The published state.

@@ -52,7 +52,7 @@ impl Oracle for ControllerFences {
         self.try_new_fences(image, |request| {
             let controller = copy.get_or_insert_with(|| {
                 let mut controller = Metadata::new(settings.clone(), image.clone());
-                _ = controller.activate(any_time(), None);
+                _ = controller.activate(any_time());
                 controller
             });
             let input = RequestInput {

@@ -14,7 +14,7 @@ use milena_client::{
 use milena_metadata::Partition;
 use milena_runtime::{Runtime, select};
 use milena_types::{Offset, PartitionIndex, TopicName};
-use milena_world::{DiskEffect, DiskFault, DiskOp, DiskPrices, Ratio, Salt};
+use milena_world::{DiskEffect, DiskFault, DiskOp, DiskPrices, DiskProfile, Ratio, Salt};
 
 use crate::cluster::Cluster;
 use crate::oracle::direct::{BUSY_CLUSTER, LONE_RECORDS, SICK_MINORITY};
@@ -41,6 +41,8 @@ const BUSY_TIME: Duration = Duration::from_secs(15);
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// Clients must be served promptly for longer than a disk works between two stalls.
 const PROMPT_TIME: Duration = Duration::from_secs(6);
+/// For how long followers get no records: it is far longer than it takes to notice that.
+const CUT_TIME: Duration = Duration::from_secs(25);
 const PACKET_BYTES: usize = 1_400;
 
 words! {
@@ -56,6 +58,8 @@ words! {
         LargePackets = "large-packets",
         /// The same, while that broker takes records with `acks=1`.
         LoneLeader = "lone-leader",
+        /// A leader with a slow disk takes records with `acks=1`, which reach its followers late.
+        LoneHandover = "lone-handover",
     }
 }
 
@@ -92,9 +96,9 @@ async fn run(context: RunContext, runtime: Runtime, StrainArgs { how }: StrainAr
             &BUSY_CLUSTER,
             runtime.timeout(TIMEOUT, trial.saturate()).await,
         ),
-        Strain::LoneLeader => (
+        Strain::LoneLeader | Strain::LoneHandover => (
             &LONE_RECORDS,
-            runtime.timeout(TIMEOUT, trial.replace_lone_leader()).await,
+            runtime.timeout(TIMEOUT, trial.write_with_acks_1()).await,
         ),
         _ => (
             &SICK_MINORITY,
@@ -217,7 +221,9 @@ impl Trial {
         Ok(())
     }
 
-    async fn replace_lone_leader(&self) -> Checked {
+    /// Writes to a sick leader until it has handed over. If its followers get no records, it must
+    /// go on taking them instead.
+    async fn write_with_acks_1(&self) -> Checked {
         let world = &self.cluster.world;
         let sick = self.create(TOPIC, 1, 3).await?;
         let partition = || self.partitions(|name| name == TOPIC).remove(0);
@@ -228,24 +234,38 @@ impl Trial {
         };
         let producer = Producer::new(&self.client, config);
 
-        self.lose_large_packets(&sick);
+        let is_cut_off = self.how == Strain::LoneLeader;
+        if is_cut_off {
+            self.lose_large_packets(&sick);
+        } else {
+            self.slow_down(&sick);
+        }
+
+        let healed_at = world.now() + CUT_TIME;
         let mut missing = BTreeSet::new();
-        while partition().leader == Some(sick.node_id()) {
+        while partition().leader == Some(sick.node_id()) && !(is_cut_off && world.now() > healed_at)
+        {
             let value = large_value(missing.len());
             let delivery = producer
                 .send(ProducerRecord::new(topic(), value.clone()))
                 .await?;
             delivery.await?;
             missing.insert(value);
-            world.sleep(SECOND / 2).await;
+            if is_cut_off {
+                world.sleep(SECOND / 2).await;
+            }
         }
 
-        // The producer has not heard of the change, so the former leader gets this and refuses it.
-        world.sleep(SECOND).await;
-        let late = ProducerRecord::new(topic(), large_value(missing.len()));
-        producer.send(late).await?.await?;
+        // A former leader may not have heard of the change, and the producer has not.
+        let late = large_value(missing.len());
+        let record = ProducerRecord::new(topic(), late.clone());
+        producer.send(record).await?.await?;
+        missing.insert(late);
 
         world.heal_all();
+        sick.disks()
+            .for_each(|disk| disk.set_profile(DiskProfile::default()));
+        world.sleep(5 * SECOND).await;
         while partition().isr.len() < 3 {
             world.sleep(SECOND).await;
         }
@@ -258,19 +278,10 @@ impl Trial {
         for record in fetched.records {
             missing.retain(|value| record.value.as_deref() != Some(value.as_bytes()));
         }
-        for disk in sick.disks() {
-            for path in disk.files().iter().filter(|path| path.contains("-stray/")) {
-                let bytes = disk.contents(path).unwrap_or_default();
-                let text = String::from_utf8_lossy(&bytes);
-                missing.retain(|value| !text.contains(value.as_str()));
-            }
-        }
 
         match missing.len() {
             0 => Ok(()),
-            count => {
-                Err(format!("{count} records are neither in their topic nor set aside").into())
-            }
+            count => Err(format!("{count} acknowledged records have left their topic").into()),
         }
     }
 
@@ -295,13 +306,31 @@ impl Trial {
         std::future::pending().await
     }
 
+    /// Slows the disks of `sick` down, and its links even more: it is ahead of its followers.
+    fn slow_down(&self, sick: &Cluster) {
+        let profile = DiskProfile {
+            sync_ns: (250_000_000, 300_000_000),
+            ..DiskProfile::default()
+        };
+        sick.disks()
+            .for_each(|disk| disk.set_profile(profile.clone()));
+
+        let world = &self.cluster.world;
+        for other in self.others(sick) {
+            world.link(&sick.node, &other.node, |link| {
+                link.latency_ns = (350_000_000, 400_000_000)
+            });
+        }
+    }
+
+    fn others(&self, sick: &Cluster) -> impl Iterator<Item = Cluster> {
+        let members = self.cluster.members();
+        members.filter(|other| other.node_id() != sick.node_id())
+    }
+
     fn lose_large_packets(&self, sick: &Cluster) {
         let world = &self.cluster.world;
-        for other in self
-            .cluster
-            .members()
-            .filter(|other| other.node_id() != sick.node_id())
-        {
+        for other in self.others(sick) {
             world.link(&sick.node, &other.node, |link| {
                 link.segment_bytes_max = Some(PACKET_BYTES)
             });

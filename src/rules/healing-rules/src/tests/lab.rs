@@ -107,7 +107,7 @@ impl Lab {
         self.attendance = Attendance::new(self.now.monotonic);
         self.healer = Healer::default();
 
-        let records = self.metadata.activate(self.now, None).records;
+        let records = self.metadata.activate(self.now).records;
         self.apply(&records);
     }
 

@@ -5,8 +5,7 @@
 //! compared with disks that were given about as much, or more. Without such a peer, it is busy,
 //! unless it suddenly stops.
 
-use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_types::Instant;
@@ -25,9 +24,6 @@ const UNMATCHED_MS: u64 = 6_000;
 const STOPPED_MS: u64 = 10_000;
 /// An older report does not show that a peer is well now.
 const FRESH: Duration = Duration::from_secs(1);
-/// The ends of broken links report them at slightly different times. Blaming a broker for the first
-/// report could hit the wrong end.
-const LINKS_SETTLE: Duration = Duration::from_secs(1);
 /// A paused broker is not reached either, but that is a matter for its session. So a link counts as
 /// broken only after both ends have sent heartbeats for this long.
 const BOTH_ENDS_ALIVE: Duration = Duration::from_millis(1500);
@@ -37,16 +33,14 @@ const BOTH_ENDS_ALIVE: Duration = Duration::from_millis(1500);
 pub(super) struct Report {
     pub symptoms: Symptoms,
     pub received: Instant,
-    /// When the list of unreachable brokers last changed.
-    pub links_changed: Instant,
     /// Its first heartbeat since some other broker cannot reach it.
     pub unreached_since: Option<Instant>,
 }
 
 pub(super) type Reports = BTreeMap<i32, Report>;
 
-/// What is sick now. `sidelined` is what was found earlier, and has not returned yet.
-pub(super) fn diagnose(reports: &Reports, sidelined: &[Sidelined], now: Instant) -> Vec<Sidelined> {
+/// What is sick now.
+pub(super) fn diagnose(reports: &Reports, now: Instant) -> Vec<Sidelined> {
     let mut sick = Vec::new();
     let mut blocked = Vec::new();
     let mut without_metadata = Vec::new();
@@ -76,8 +70,8 @@ pub(super) fn diagnose(reports: &Reports, sidelined: &[Sidelined], now: Instant)
 
     // If a broker has several of these, the verdict names the last one.
     let whole_brokers = [
+        (Sickness::Unreachable, cut_off(reports)),
         (Sickness::Blocked, blocked),
-        (Sickness::Unreachable, cut_off(reports, sidelined, now)),
         (Sickness::MissesMetadata, without_metadata),
     ];
 
@@ -169,54 +163,31 @@ fn disk_sickness(
     }
 }
 
-/// A few brokers without which no link between a follower and its leader is broken.
-fn cut_off(reports: &Reports, sidelined: &[Sidelined], now: Instant) -> Vec<i32> {
-    let mut broken = BTreeMap::new();
+/// Whether no records get from `leader` to `follower`, although both send heartbeats.
+pub(super) fn is_link_broken(reports: &Reports, follower: i32, leader: i32) -> bool {
+    let (Some(fetching), Some(serving)) = (reports.get(&follower), reports.get(&leader)) else {
+        return false;
+    };
+
+    let both_heard_at = fetching.received.min(serving.received);
+    let has_lasted = |since| both_heard_at.since(since) >= BOTH_ENDS_ALIVE;
+    fetching.symptoms.unreachable.contains(&leader)
+        && serving.unreached_since.is_some_and(has_lasted)
+}
+
+/// The brokers whose links to at least two others are broken. One link does not show which of its
+/// ends is at fault, so it is left to `replica.lag.time.max.ms`.
+fn cut_off(reports: &Reports) -> Vec<i32> {
+    let mut lost_peers: BTreeMap<i32, BTreeSet<i32>> = BTreeMap::new();
     for (&follower, report) in reports {
         for &leader in &report.symptoms.unreachable {
-            if now.since(report.links_changed) < LINKS_SETTLE {
-                return Vec::new();
-            }
-
-            if let Some(other_end) = reports.get(&leader)
-                && let Some(since) = other_end.unreached_since
-            {
-                let broken_for = report.received.min(other_end.received).since(since);
-                broken.insert((follower, leader), broken_for);
+            if is_link_broken(reports, follower, leader) {
+                lost_peers.entry(follower).or_default().insert(leader);
+                lost_peers.entry(leader).or_default().insert(follower);
             }
         }
     }
 
-    // The broker with the most broken links goes first. Of equal ones, it is the one that is sidelined
-    // already, because links heal one after the other. Otherwise it is the one that is not reached.
-    let mut blamed = Vec::new();
-    let mut suspects = 0;
-    while !broken.is_empty() {
-        let suspicion = |broker: &i32| {
-            let outgoing = broken.keys().filter(|(from, _)| from == broker).count();
-            let incoming = broken.keys().filter(|(_, to)| to == broker).count();
-            let is_sidelined = sidelined
-                .iter()
-                .any(|case| case.broker == *broker && case.directory.is_none());
-            (outgoing + incoming, is_sidelined, Reverse(outgoing))
-        };
-        let worst = reports.keys().copied().max_by_key(suspicion);
-        let worst = worst.expect("both ends of a link have reported");
-
-        let is_own = |&(from, to): &(i32, i32)| from == worst || to == worst;
-        if broken
-            .iter()
-            .any(|(link, broken_for)| is_own(link) && *broken_for >= BOTH_ENDS_ALIVE)
-        {
-            blamed.push(worst);
-        }
-        broken.retain(|link, _| !is_own(link));
-        suspects += 1;
-    }
-
-    // If most brokers are cut off, the one whose time is up first is no worse than the others.
-    if suspects * 2 > reports.len() {
-        return Vec::new();
-    }
-    blamed
+    lost_peers.retain(|_, peers| peers.len() >= 2);
+    lost_peers.into_keys().collect()
 }

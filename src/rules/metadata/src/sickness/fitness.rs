@@ -44,6 +44,8 @@ pub(crate) fn fitness(all: &[Sidelined], partition: &Partition, broker: NodeId) 
             _ if !is_affected => Fitness::Healthy,
             // Joining its ISRs is how it shows that the loop has ended.
             Sickness::Restarting => Fitness::Healthy,
+            // It works wherever records still reach it. Each ISR is judged by its own links.
+            Sickness::Unreachable => Fitness::Healthy,
             _ if sidelined.may_be_slow => Fitness::Weak,
             Sickness::Slow | Sickness::Unreadable | Sickness::Recovering => Fitness::Weak,
             _ => Fitness::Stopped,
@@ -52,11 +54,19 @@ pub(crate) fn fitness(all: &[Sidelined], partition: &Partition, broker: NodeId) 
     worst
 }
 
+/// Whether `broker` is sidelined for its broken links. It gets no leadership then.
+pub(crate) fn is_cut_off(all: &[Sidelined], broker: NodeId) -> bool {
+    all.iter()
+        .any(|case| case.broker == broker.get() && case.sickness == Sickness::Unreachable)
+}
+
 /// Whether the replica on `broker` stays out of an ISR that has enough members. A weak one may join
-/// to take the place of a stopped one, or as the second member.
+/// to take the place of one that is stopped or cut off, or as the second member.
 pub fn is_kept_out(all: &[Sidelined], partition: &Partition, broker: NodeId) -> bool {
     let own = fitness(all, partition, broker);
-    let is_worse = |member: &NodeId| fitness(all, partition, *member) < own;
+    let is_worse = |&member: &NodeId| {
+        fitness(all, partition, member) < own || (own == Fitness::Weak && is_cut_off(all, member))
+    };
     own != Fitness::Healthy
         && partition.isr.len() >= own.others_needed()
         && !partition.isr.iter().any(is_worse)

@@ -1,6 +1,7 @@
 //! What heartbeats and their answers say about sickness. It travels as JSON in a tagged field, which
 //! Apache Kafka ignores.
 
+use milena_types::{PartitionIndex, TopicIdPartition, Uuid};
 use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use milena_wire::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
 use milena_wire::{TaggedField, UnknownTags};
@@ -18,7 +19,7 @@ const STRAINED_MS: u64 = 200;
 pub struct Symptoms {
     /// Its working directories for partitions.
     pub disks: Vec<DiskSymptoms>,
-    /// The active brokers that it has been unable to reach for a while.
+    /// The active brokers that have not answered its fetches for a while.
     pub unreachable: Vec<i32>,
     /// Whether the disk of its metadata log hangs or is full. It may not learn of a new controller.
     pub is_metadata_disk_sick: bool,
@@ -26,12 +27,12 @@ pub struct Symptoms {
     pub misses_metadata: bool,
     /// Whether its threads for clients and replication have started no task for a while.
     pub is_blocked: bool,
-    /// Whether it has lately taken records with `acks=1` or `acks=0` that followers must fetch.
-    pub acknowledges_alone: bool,
     /// The `min.insync.replicas` of its own settings, which the metadata may not show.
     pub min_insync_replicas: usize,
     /// While it is sidelined: the partitions that it believes it leads.
     pub claims: Vec<LeaderClaim>,
+    /// The handovers that it was asked for, until it knows of a later leader epoch.
+    pub handovers: Vec<Handover>,
 }
 
 /// How a directory has lately got on with its reads, writes and syncs.
@@ -59,7 +60,7 @@ pub struct DiskSymptoms {
 }
 
 /// A broker's belief that it leads a partition.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct LeaderClaim {
     /// The topic's id.
     pub topic: [u8; 16],
@@ -67,9 +68,17 @@ pub struct LeaderClaim {
     pub partition: i32,
     /// The leader epoch.
     pub epoch: i32,
-    /// Whether all appends of that epoch had `acks=all`.
-    #[serde(default)]
-    pub is_replicated: bool,
+}
+
+/// The controller's request to a sick leader to give up a partition, and that leader's answer.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Handover {
+    /// The leadership that is to end.
+    pub claim: LeaderClaim,
+    /// Tells this request from a withdrawn one, whose answer may still arrive.
+    pub request: u64,
+    /// Whether all that the leader has acknowledged is committed, and it acknowledges nothing else.
+    pub is_ready: bool,
 }
 
 /// The controller's answer to [`Symptoms`].
@@ -80,6 +89,8 @@ pub struct Verdict {
     pub sidelined: Vec<Sidelined>,
     /// The same for crash loops. In `sidelined`, earlier releases would keep them out of their ISRs.
     pub restarting: Vec<Sidelined>,
+    /// The handovers that this broker is asked for. All others are withdrawn, or their claims are over.
+    pub handovers: Vec<Handover>,
     /// The claims that are over. A broker with a sick disk may be unable to apply that metadata.
     pub deposed: Vec<LeaderClaim>,
     /// The offset of the controller's last metadata record.
@@ -122,7 +133,7 @@ pub enum Sickness {
     Slow,
     /// Reads of the disk hang, and it takes writes.
     Unreadable,
-    /// Replication between the broker and others fails, in either direction.
+    /// Replication between the broker and at least two others fails, in either direction.
     Unreachable,
     /// The broker cannot store new metadata.
     MissesMetadata,
@@ -146,6 +157,16 @@ impl Symptoms {
     /// The tagged fields of a heartbeat.
     pub fn to_tags(&self) -> UnknownTags {
         write(self)
+    }
+}
+
+impl LeaderClaim {
+    /// The partition that is claimed.
+    pub fn id(self) -> TopicIdPartition {
+        TopicIdPartition {
+            topic_id: Uuid(self.topic),
+            partition: PartitionIndex(self.partition),
+        }
     }
 }
 

@@ -7,7 +7,7 @@
 //!    those in a crash loop.
 //! 3. `sidelines` keeps those out until they have been well for a while.
 //! 4. `decide/partitions/sideline.rs` changes the partitions, and the answer to each heartbeat
-//!    carries the [`Verdict`].
+//!    carries the [`Verdict`]. A leader is replaced only after it has agreed to a [`Handover`].
 //!
 //! This is the only judgement of health. Placement, elections of preferred leaders and healing read
 //! it in the controller, and tools get it from any broker as a [`BrokerCondition`].
@@ -22,9 +22,9 @@ mod restarts;
 mod sidelines;
 
 pub use fitness::is_kept_out;
-pub(crate) use fitness::{Fitness, fitness};
+pub(crate) use fitness::{Fitness, fitness, is_cut_off};
 pub use messages::{
-    BrokerCondition, DiskSymptoms, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict,
+    BrokerCondition, DiskSymptoms, Handover, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict,
 };
 pub use restarts::Comeback;
 pub(crate) use sidelines::Sidelines;

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use milena_machine::exponential_backoff;
 use milena_probe::sometimes;
-use milena_types::{Instant, NodeId, PartitionIndex, TopicId};
+use milena_types::{Instant, NodeId};
 
-use super::diagnosis::{Report, Reports, diagnose};
-use super::messages::{LeaderClaim, Sickness, Sidelined, Symptoms, Verdict};
+use super::diagnosis::{Report, Reports, diagnose, is_link_broken};
+use super::messages::{Handover, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict};
 use super::restarts::{Comeback, Restarts};
 use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS};
 
@@ -19,9 +19,6 @@ const PROBATION_MIN: Duration = Duration::from_secs(10);
 const PROBATION_MAX: Duration = Duration::from_secs(300);
 /// After so long without its symptom, a sickness is over. Heartbeats can be two seconds apart.
 const OVER_AFTER: Duration = Duration::from_secs(3);
-/// A leader that is replaced loses what it has acknowledged alone. So in such partitions it gets
-/// this much more time for its links to heal.
-const LONE_LEADER_PATIENCE: Duration = Duration::from_secs(10);
 /// How often the partitions are searched for sidelined replicas that can leave by now.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -35,13 +32,13 @@ pub(crate) struct Sidelines {
     /// The cases that were not over at the last report.
     current: Vec<Sidelined>,
     review_at: Instant,
+    /// The handovers that the last review has asked for, each with the number of its request.
+    requests: BTreeMap<(NodeId, LeaderClaim), u64>,
 }
 
 #[derive(Debug)]
 struct Case {
     sidelined: Sidelined,
-    /// When this sickness was first seen.
-    since: Instant,
     last_sick: Instant,
     returns_at: Instant,
     relapses: u32,
@@ -56,19 +53,16 @@ impl Sidelines {
         mut symptoms: Symptoms,
         now: Instant,
     ) -> Vec<Sidelined> {
-        // The last review may have waited for these claims.
-        let had_no_claims = |last: &Report| last.symptoms.claims.is_empty();
-        if !symptoms.claims.is_empty() && self.reports.get(&broker).is_some_and(had_no_claims) {
+        // The last review may have waited for these answers.
+        symptoms.handovers.retain(|handover| {
+            let asked = self.requests.get(&(NodeId(broker), handover.claim));
+            handover.is_ready && asked == Some(&handover.request)
+        });
+        symptoms.handovers.sort_by_key(|handover| handover.claim);
+        if !symptoms.handovers.is_empty() {
             self.review_at = now;
         }
-        symptoms
-            .claims
-            .sort_by_key(|claim| (claim.topic, claim.partition));
 
-        let links_changed = match self.reports.get(&broker) {
-            Some(last) if last.symptoms.unreachable == symptoms.unreachable => last.links_changed,
-            _ => now,
-        };
         let is_unreached = self
             .reports
             .values()
@@ -80,7 +74,6 @@ impl Sidelines {
         let report = Report {
             symptoms,
             received: now,
-            links_changed,
             unreached_since: is_unreached.then(|| unreached_before.unwrap_or(now)),
         };
         self.reports.insert(broker, report);
@@ -88,12 +81,14 @@ impl Sidelines {
 
         self.cases
             .retain(|_, case| now < case.returns_at.after(PROBATION_MAX));
-        for sidelined in diagnose(&self.reports, &self.current, now) {
+        for sidelined in diagnose(&self.reports, now) {
             self.note_sick(sidelined, now);
         }
 
         for case in self.cases.values_mut() {
-            if now.since(case.last_sick) > OVER_AFTER {
+            // A recovering replica leaves its ISRs, and this one may never have failed in them.
+            let is_of_links = case.sidelined.sickness == Sickness::Unreachable;
+            if now.since(case.last_sick) > OVER_AFTER && !is_of_links {
                 case.sidelined.sickness = Sickness::Recovering;
             }
         }
@@ -133,17 +128,11 @@ impl Sidelines {
             Some(over) => over.relapses.saturating_add(1),
         };
 
-        let since = match self.cases.get(&key) {
-            Some(same) if same.sidelined.sickness == sidelined.sickness => same.since,
-            _ => now,
-        };
-
         let returns_at = now.after(exponential_backoff(PROBATION_MIN, PROBATION_MAX, relapses));
         self.cases.insert(
             key,
             Case {
                 sidelined,
-                since,
                 last_sick: now,
                 returns_at,
                 relapses,
@@ -163,13 +152,25 @@ impl Sidelines {
         &self.current
     }
 
-    /// The same for the answer to a heartbeat.
-    pub(crate) fn verdict(&self) -> Verdict {
+    /// The same for the answer to a heartbeat of `broker`.
+    pub(crate) fn verdict(&self, broker: NodeId) -> Verdict {
+        let mut handovers = Vec::new();
+        for (&(leader, claim), &request) in &self.requests {
+            if leader == broker {
+                handovers.push(Handover {
+                    claim,
+                    request,
+                    is_ready: false,
+                });
+            }
+        }
+
         let cases = self.current.iter().copied();
         let (restarting, sidelined) = cases.partition(|case| case.sickness == Sickness::Restarting);
         Verdict {
             sidelined,
             restarting,
+            handovers,
             ..Verdict::default()
         }
     }
@@ -195,52 +196,30 @@ impl Sidelines {
         strained
     }
 
-    /// Whether a sidelined `leader` keeps a partition for now, because its successor could lack
-    /// records that it has acknowledged alone.
-    pub(crate) fn spares(&self, leader: NodeId, topic: TopicId, index: PartitionIndex) -> bool {
-        let symptoms = match self.reports.get(&leader.get()) {
-            Some(report) if report.symptoms.acknowledges_alone => &report.symptoms,
-            _ => return false,
+    /// Whether no records get from `leader` to `follower`.
+    pub(crate) fn is_link_broken(&self, follower: NodeId, leader: NodeId) -> bool {
+        is_link_broken(&self.reports, follower.get(), leader.get())
+    }
+
+    /// Whether `leader` has agreed to the standing request to give up `claim`.
+    pub(crate) fn is_ready(&self, leader: NodeId, claim: LeaderClaim) -> bool {
+        let Some(report) = self.reports.get(&leader.get()) else {
+            return false;
         };
 
-        // It sets those records aside only if it knows that it is sidelined, which its claims show.
-        if symptoms.claims.is_empty() {
-            return true;
+        let ready = &report.symptoms.handovers;
+        let found = ready.binary_search_by_key(&claim, |handover| handover.claim);
+        let asked = self.requests.get(&(leader, claim));
+        found.is_ok_and(|position| asked == Some(&ready[position].request))
+    }
+
+    /// Asks for the `wanted` handovers, and withdraws all other requests.
+    pub(crate) fn ask_for(&mut self, wanted: Vec<(NodeId, LeaderClaim)>, now: Instant) {
+        let earlier = std::mem::take(&mut self.requests);
+        for key in wanted {
+            let request = earlier.get(&key).copied().unwrap_or(now.0);
+            self.requests.insert(key, request);
         }
-
-        let claim = self.claim(leader, topic, index);
-        let has_lone_records = claim.is_some_and(|claim| !claim.is_replicated);
-
-        let may_pass = |case: &Case| match case.sidelined.sickness {
-            Sickness::Recovering => true,
-            Sickness::Unreachable => case.last_sick.since(case.since) < LONE_LEADER_PATIENCE,
-            _ => false,
-        };
-        let mut own = self
-            .cases
-            .values()
-            .filter(|case| case.sidelined.broker == leader.get());
-        has_lone_records && own.all(may_pass)
-    }
-
-    /// Whether `leader` is sidelined for its broken links.
-    pub(crate) fn is_cut_off(&self, leader: NodeId) -> bool {
-        self.current
-            .iter()
-            .any(|case| case.broker == leader.get() && case.sickness == Sickness::Unreachable)
-    }
-
-    /// What the last heartbeat of a sidelined `leader` has said about a partition.
-    pub(crate) fn claim(
-        &self,
-        leader: NodeId,
-        topic: TopicId,
-        index: PartitionIndex,
-    ) -> Option<LeaderClaim> {
-        let claims = &self.reports.get(&leader.get())?.symptoms.claims;
-        let key = (topic.0, index.get());
-        let found = claims.binary_search_by_key(&key, |claim| (claim.topic, claim.partition));
-        found.ok().map(|position| claims[position])
     }
 
     /// How many replicas the leaders of `topic` need in their ISRs. In a cluster without eligible
@@ -268,7 +247,7 @@ impl Sidelines {
 
     /// Whether the caller should search the partitions now.
     pub(crate) fn begin_review(&mut self, now: Instant) -> bool {
-        if self.current.is_empty() || now < self.review_at {
+        if (self.current.is_empty() && self.requests.is_empty()) || now < self.review_at {
             return false;
         }
 

@@ -284,6 +284,20 @@ fn a_shutdown_waits_until_other_brokers_know_the_new_leader() {
 }
 
 #[test]
+fn a_broker_that_has_led_nothing_registers_again_at_once_after_its_shutdown() {
+    let mut world = World::new();
+    world.start(1);
+    let shutdown = BrokerHeartbeatRequest {
+        want_shut_down: true,
+        ..world.heartbeat(1)
+    };
+    assert!(world.beat(shutdown.clone()).should_shut_down);
+
+    let registration = world.registration(1, shutdown.broker_epoch);
+    assert_eq!(world.register(registration).error_code, 0);
+}
+
+#[test]
 fn a_late_heartbeat_does_not_unfence_a_broker_that_has_shut_down() {
     let mut world = World::new();
     world.start(1);
@@ -781,37 +795,15 @@ fn a_replica_on_a_replaced_disk_does_not_lead() {
 }
 
 #[test]
-fn after_a_failover_the_session_of_the_previous_controller_continues() {
+fn after_a_failover_a_silent_broker_gets_a_whole_session() {
     let mut world = World::new();
     world.start(1);
-    world.start(2);
     world.now = world.now.after(Duration::from_secs(3600));
 
-    let remaining = |predecessor: i32, silence: Duration| {
-        let mut successor = Metadata::new(settings(), world.replayed.clone());
-        successor.activate(
-            world.time(),
-            Some((NodeId(predecessor), world.now.before(silence))),
-        );
-        let deadline = successor.next_deadline().expect("there are sessions");
-        deadline.since(world.now) - Duration::from_nanos(1)
-    };
-
-    assert_eq!(
-        remaining(1, SESSION / 3),
-        SESSION - SESSION / 3,
-        "the session continues"
-    );
-    assert_eq!(
-        remaining(1, SESSION * 2),
-        SESSION / 4,
-        "the broker may be alive and must find the new controller"
-    );
-    assert_eq!(
-        remaining(9, SESSION * 2),
-        SESSION,
-        "the previous controller is not a broker"
-    );
+    let mut successor = Metadata::new(settings(), world.replayed.clone());
+    successor.activate(world.time());
+    let deadline = successor.next_deadline().expect("there is a session");
+    assert_eq!(deadline.since(world.now), SESSION + Duration::from_nanos(1));
 }
 
 #[test]
@@ -1277,6 +1269,6 @@ fn a_broker_whose_process_ended_is_fenced_early() {
     let since = world.now;
     world.pass(Duration::from_millis(100));
     let mut next = Metadata::new(settings(), world.controller.image().clone());
-    next.activate(world.time(), None);
+    next.activate(world.time());
     assert!(next.process_ended(NodeId(1), second, since));
 }

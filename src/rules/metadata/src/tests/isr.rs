@@ -507,7 +507,7 @@ fn a_controller_that_allows_unclean_elections_runs_them_periodically() {
         ..settings()
     };
     world.controller = Metadata::new(allowing, world.replayed.clone());
-    world.controller.activate(world.time(), None);
+    world.controller.activate(world.time());
     world.pass(UNCLEAN - Duration::from_nanos(1));
     assert_eq!(world.partition("t", 0).leader, None);
     world.pass(Duration::from_nanos(1));
@@ -523,7 +523,7 @@ fn elections_that_are_due_at_the_same_time_all_run() {
         ..settings()
     };
     world.controller = Metadata::new(same_interval, world.replayed.clone());
-    world.controller.activate(world.time(), None);
+    world.controller.activate(world.time());
     world.pass(UNCLEAN * 3);
     assert!(
         world

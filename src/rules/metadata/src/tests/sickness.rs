@@ -1,7 +1,7 @@
 //! Sick replicas leave their ISRs and return, and a controller's own pause fences nobody.
 
 use super::*;
-use crate::{DiskSymptoms, LeaderClaim, Sickness, Symptoms, Verdict};
+use crate::{DiskSymptoms, Handover, LeaderClaim, Sickness, Symptoms, Verdict};
 
 const INTERVAL: Duration = Duration::from_millis(500);
 
@@ -23,7 +23,6 @@ enum Health {
     CannotReach(&'static [i32]),
     MissesMetadata,
     Blocked,
-    AcknowledgesAlone,
     Paused,
 }
 use Health::*;
@@ -39,7 +38,6 @@ fn symptoms(broker: i32, health: Health) -> Symptoms {
     };
     match health {
         Well | Paused => {}
-        AcknowledgesAlone => symptoms.acknowledges_alone = true,
         Loaded(megabytes, health) => {
             symptoms = self::symptoms(broker, *health);
             disk = symptoms.disks.remove(0);
@@ -82,6 +80,16 @@ fn symptoms(broker: i32, health: Health) -> Symptoms {
     symptoms
 }
 
+fn agreeing(asked: &[Handover], mut symptoms: Symptoms) -> Symptoms {
+    for &handover in asked {
+        symptoms.handovers.push(Handover {
+            is_ready: true,
+            ..handover
+        });
+    }
+    symptoms
+}
+
 impl World {
     /// Broker 1 leads `t`, which has three replicas and needs two.
     fn of_three() -> World {
@@ -104,23 +112,28 @@ impl World {
         Verdict::of(&self.beat(heartbeat)).expect("symptoms get a verdict")
     }
 
+    /// Sends heartbeats for `seconds`, in which each broker agrees to its handovers.
     fn live(&mut self, seconds: u64, health: [Health; 3]) {
         for _ in 0..2 * seconds {
             self.pass(INTERVAL);
             for (broker, health) in (1..).zip(health) {
-                if !matches!(health, Paused) {
-                    self.report(broker, &symptoms(broker, health));
+                if matches!(health, Paused) {
+                    continue;
+                }
+
+                let asked = self.report(broker, &symptoms(broker, health)).handovers;
+                if !asked.is_empty() {
+                    self.report(broker, &agreeing(&asked, symptoms(broker, health)));
                 }
             }
         }
     }
 
-    fn claim(&self, topic: &str, is_replicated: bool) -> LeaderClaim {
+    fn claim(&self, topic: &str) -> LeaderClaim {
         LeaderClaim {
             topic: self.controller.image().topic(topic).unwrap().id.0,
             partition: 0,
             epoch: self.partition(topic, 0).leader_epoch.get(),
-            is_replicated,
         }
     }
 
@@ -139,7 +152,6 @@ fn a_sick_replica_leaves_only_if_enough_others_are_better() {
         ([SLOW, Well, Well], 2, &[2, 3]),
         ([MissesMetadata, Well, Well], 2, &[2, 3]),
         ([Well, CannotReach(&[1]), CannotReach(&[1])], 2, &[2, 3]),
-        ([Well, CannotReach(&[1]), Well], 2, &[2, 3]),
         ([Well, CannotReach(&[1, 3]), Well], 1, &[1, 3]),
         ([Full, SLOW, Well], 3, &[2, 3]),
         ([Hung, SLOW, Well], 2, &[2, 3]),
@@ -161,6 +173,8 @@ fn a_sick_replica_leaves_only_if_enough_others_are_better() {
             1,
             &[1, 2, 3],
         ),
+        // One link does not show which end is at fault.
+        ([Well, CannotReach(&[1]), Well], 1, &[1, 2, 3]),
         // Nothing would be gained.
         ([Blocked, Blocked, Well], 1, &[1, 2, 3]),
         ([Hung, Hung, Hung], 1, &[1, 2, 3]),
@@ -278,7 +292,7 @@ fn a_minimum_that_only_the_brokers_know_counts() {
 #[test]
 fn a_sick_leader_is_told_why_and_what_it_no_longer_leads() {
     let mut world = World::of_three();
-    let claim = world.claim("t", true);
+    let claim = world.claim("t");
     let claiming = |health| Symptoms {
         claims: vec![claim],
         ..symptoms(1, health)
@@ -314,30 +328,60 @@ fn a_paused_leader_is_left_to_its_session() {
 }
 
 #[test]
-fn a_leader_outlasts_a_short_network_fault_only_where_it_acknowledges_alone() {
-    for (cut_seconds, leader) in [(7, 1), (11, 2)] {
-        let mut world = World::of_three();
-        world.create(vec![assigned("all", &[(0, &[1, 2, 3])])]);
-        world.live(4, [AcknowledgesAlone, CannotReach(&[1]), CannotReach(&[1])]);
-        assert_eq!(world.partition("all", 0).leader, Some(NodeId(1)));
-
-        // Its claims show that it has heard the verdict, and will set those records aside.
-        let mut prepared = symptoms(1, AcknowledgesAlone);
-        prepared.claims = vec![world.claim("t", false), world.claim("all", true)];
-        world.report(1, &prepared);
-        assert_eq!(world.partition("all", 0).leader, Some(NodeId(2)));
-
-        for second in 0..30 {
-            let link = if second < cut_seconds {
-                CannotReach(&[1])
-            } else {
-                Well
-            };
-            world.live(1, [Paused, link, link]);
-            world.report(1, &prepared);
-        }
-        assert_eq!(world.leader_and_isr().0, leader);
+fn a_leader_is_replaced_only_after_it_has_agreed() {
+    let mut world = World::of_three();
+    let mut own = symptoms(1, Full);
+    for _ in 0..40 {
+        world.live(1, [Paused, Well, Well]);
+        own.handovers = world.report(1, &own).handovers;
     }
+    assert_eq!(world.leader_and_isr(), (1, vec![1, 2, 3]));
+
+    // The answer to the deciding heartbeat must not look like a withdrawal.
+    let asked = own.handovers;
+    let ready = agreeing(&asked, symptoms(1, Full));
+    assert_eq!(world.report(1, &ready).handovers, asked);
+    assert_eq!(world.leader_and_isr(), (2, vec![2, 3]));
+    assert_eq!(world.report(1, &ready).deposed, [asked[0].claim]);
+}
+
+#[test]
+fn a_late_agreement_to_a_withdrawn_request_replaces_no_leader() {
+    let mut world = World::of_three();
+    world.live(1, [Well; 3]);
+    let asked = world.report(1, &symptoms(1, Full)).handovers;
+    assert_eq!(asked.len(), 1);
+
+    for _ in 0..15 {
+        world.live(1, [Paused, Well, Well]);
+        world.report(1, &symptoms(1, Well));
+    }
+    assert_eq!(world.report(1, &symptoms(1, Well)).handovers, []);
+
+    for _ in 0..2 {
+        world.report(1, &agreeing(&asked, symptoms(1, Full)));
+    }
+    assert_eq!(world.leader_and_isr(), (1, vec![1, 2, 3]));
+}
+
+#[test]
+fn a_broker_that_nobody_reaches_stays_in_the_isrs_in_which_it_gets_records() {
+    let mut world = World::of_three();
+    world.create(vec![assigned("followed", &[(0, &[2, 1, 3])])]);
+    let before = world.partition("followed", 0).clone();
+
+    world.live(4, [Well, CannotReach(&[1]), CannotReach(&[1])]);
+    assert_eq!(world.leader_and_isr(), (2, vec![2, 3]));
+
+    // It may catch up with its successor, and leads again only after its probation.
+    assert_eq!(world.set_isr("t", &[1, 2, 3]), 0);
+    world.live(6, [Well; 3]);
+    assert_eq!(world.leader_and_isr(), (2, vec![1, 2, 3]));
+    assert_eq!(world.partition("followed", 0).isr, before.isr);
+    assert_eq!(
+        world.elect_code(0, "t", 0),
+        code(ErrorCode::PreferredLeaderNotAvailable)
+    );
 }
 
 #[test]
@@ -350,27 +394,19 @@ fn a_leader_that_is_cut_off_hands_over_so_that_a_third_replica_can_catch_up() {
 }
 
 #[test]
-fn a_leader_that_is_cut_off_and_alone_in_its_isr_hands_over_to_an_eligible_replica() {
-    let cut_off = [Well, CannotReach(&[1]), CannotReach(&[1])];
+fn a_leader_that_has_stopped_and_is_alone_in_its_isr_hands_over_to_an_eligible_replica() {
     let cases = [
-        (cut_off, Some(true), 2),
-        (cut_off, Some(false), 1),
-        // An earlier release makes no claim.
-        (cut_off, None, 1),
+        ([Well, CannotReach(&[1]), CannotReach(&[1])], 2),
+        ([Hung, Well, Well], 2),
         // The others can catch up with it first.
-        ([Full, Well, Well], Some(true), 1),
+        ([SLOW, Well, Well], 1),
     ];
 
-    for (health, is_replicated, leader) in cases {
+    for (health, leader) in cases {
         let mut world = World::of_three();
         assert_eq!(world.set_isr("t", &[1]), 0);
         world.live(20, health);
-
-        let mut own = symptoms(1, health[0]);
-        own.claims = Vec::from_iter(is_replicated.map(|is| world.claim("t", is)));
-        world.report(1, &own);
-        let case = (health, is_replicated);
-        assert_eq!(world.leader_and_isr(), (leader, vec![leader]), "{case:?}");
+        assert_eq!(world.leader_and_isr(), (leader, vec![leader]), "{health:?}");
     }
 }
 

@@ -136,7 +136,7 @@ fn after_a_power_loss() -> World {
     world.create(vec![assigned("t", &[(0, &[1, 2, 3])])]);
     world.now = world.now.after(Duration::from_secs(3600));
     world.controller = Metadata::new(settings(), world.replayed.clone());
-    world.controller.activate(world.time(), None);
+    world.controller.activate(world.time());
     world
 }
 
@@ -184,7 +184,7 @@ fn a_broker_waits_even_if_it_shares_no_partition_with_the_missing_one() {
     world.beat(beat);
     world.create(vec![assigned("u", &[(0, &[1, 2]), (1, &[1, 3])])]);
     world.controller = Metadata::new(settings(), world.replayed.clone());
-    world.controller.activate(world.time(), None);
+    world.controller.activate(world.time());
 
     let waits = code(ErrorCode::RequestTimedOut);
     assert_eq!((world.comes_back(1), world.comes_back(2)), (waits, waits));

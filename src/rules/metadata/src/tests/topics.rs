@@ -64,7 +64,7 @@ fn a_new_log_starts_like_kafkas() {
         ]
     );
 
-    let again = world.controller.activate(world.time(), None);
+    let again = world.controller.activate(world.time());
     assert_eq!(
         again.records,
         [],
@@ -85,7 +85,7 @@ fn an_open_transaction_is_aborted_at_the_next_activation() {
 
     assert!(image.in_transaction());
     let mut successor = Metadata::new(settings(), image);
-    let outcome = successor.activate(world.time(), None);
+    let outcome = successor.activate(world.time());
     assert!(matches!(
         outcome.records[0],
         MetadataRecord::AbortTransaction(_)

@@ -276,8 +276,6 @@ impl Quorum {
         }
 
         if was_leader {
-            // While this replica led, it did not track whether the previous leader is alive.
-            self.last_leader = None;
             self.release_parked(actions);
             self.end_change(ErrorCode::NotLeaderOrFollower, actions);
             self.end_removal(actions);

@@ -46,7 +46,6 @@ impl Quorum {
         let election_delay = self.election_delay();
         if let Role::Follower(follower) = &mut self.role {
             follower.fetched(now.monotonic, timeout, election_delay);
-            self.last_leader = Some((follower.leader(), now.monotonic));
         }
 
         if outcome.logs_agree() {

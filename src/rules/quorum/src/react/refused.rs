@@ -15,7 +15,6 @@ impl Quorum {
             return;
         };
 
-        self.note_alive(peer, true, now.monotonic);
         self.connections.back_off(peer, now.monotonic);
 
         let election_delay = self.election_delay();

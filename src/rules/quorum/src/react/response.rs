@@ -29,7 +29,6 @@ impl Quorum {
             follower.not_refused();
         }
 
-        self.note_alive(peer, response.is_some(), now.monotonic);
         let is_useful = match response {
             Some(response) => self.take_response(peer, correlation, response, now, actions),
             None => false,

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use milena_machine::Now;
 use milena_probe::{always, reachable};
-use milena_types::{HighWatermark, Instant, LeaderEpoch, LogEndOffset, NodeId, Offset};
+use milena_types::{HighWatermark, Instant, LeaderEpoch, LogEndOffset, Offset};
 
 use crate::jitter::Jitter;
 use crate::role::{Follower, Resigned, Role, Unattached};
@@ -16,8 +16,8 @@ use crate::slow_disk::SlowDisk;
 use crate::state::connections::Connections;
 use crate::state::waiting::{Held, Parked, Removal, VoterChange};
 use crate::{
-    Action, ElectionState, Endpoint, EpochStarts, Leadership, LogEnd, NotLeader, Peer, ReplicaKey,
-    Setup, SnapshotId, Timeouts, Voters,
+    Action, ElectionState, Endpoint, EpochStarts, Leadership, LogEnd, NotLeader, ReplicaKey, Setup,
+    SnapshotId, Timeouts, Voters,
 };
 
 /// One replica of the metadata log.
@@ -52,8 +52,6 @@ pub struct Quorum {
     pub(crate) high_watermark: Option<HighWatermark>,
     /// The high watermark that the current leader reported last.
     pub(crate) leader_high_watermark: Option<HighWatermark>,
-    /// The leader that was fetched from last, and since when it has not answered.
-    pub(crate) last_leader: Option<(NodeId, Instant)>,
     /// The log operation that the shell has not completed yet.
     pub(crate) pending: Option<Pending>,
     pub(crate) connections: Connections,
@@ -119,7 +117,6 @@ impl Quorum {
             durable_end: log.end,
             high_watermark: None,
             leader_high_watermark: None,
-            last_leader: None,
             pending: None,
             connections: Connections::new(setup.timeouts),
             held: Vec::new(),
@@ -184,29 +181,6 @@ impl Quorum {
             epoch: self.epoch(),
             leader,
             is_self: matches!(self.role, Role::Leader(_)) && leader.is_some(),
-        }
-    }
-
-    /// While this replica leads: the leader that it followed before, and since when that one has
-    /// not answered.
-    pub fn predecessor(&self) -> Option<(NodeId, Instant)> {
-        match self.role {
-            Role::Leader(_) => self.last_leader,
-            _ => None,
-        }
-    }
-
-    /// Records that `peer` is alive when it answered or refused a connection (`answered`), or when
-    /// its connection broke. A frozen or unreachable process breaks no connection, but the request
-    /// to it fails after `controller.quorum.request.timeout.ms`. A failure that late proves
-    /// nothing.
-    pub(crate) fn note_alive(&mut self, peer: Peer, answered: bool, now: Instant) {
-        let given_up_after = self.timeouts.request;
-        if let Some((leader, silent_since)) = &mut self.last_leader
-            && peer == Peer::Node(*leader)
-            && (answered || now.since(*silent_since) < given_up_after)
-        {
-            *silent_since = now;
         }
     }
 

@@ -53,7 +53,7 @@ impl Controller {
             wall: Timestamp(0),
         };
         let mut metadata = Metadata::new(settings(), Image::new());
-        let first_records = metadata.activate(clock, None).records;
+        let first_records = metadata.activate(clock).records;
         metadata.apply_batch(&first_records, Offset::ZERO);
         let mut controller = Controller {
             metadata,

@@ -6,14 +6,12 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 use milena_config::JournalSettings;
-use milena_log::names::{is_aside, is_rescue_dir};
+use milena_log::names::{SIDELINED_EPOCHS, is_aside, is_rescue_dir};
 use milena_log::{Committer, Journal, JournalConfig, LogError, OffsetCheckpoint, RecoveryPoints};
 use milena_runtime::io::ErrorKind;
 use milena_runtime::sync::Notify;
-use milena_runtime::{Disk, Runtime, Shared, Signal};
+use milena_runtime::{Disk, Open, Runtime, Shared, Signal};
 use milena_types::{DirectoryId, Offset};
-
-use super::sidelined_epochs::SidelinedEpochs;
 
 /// As [`JournalConfig::flood_rate`].
 const FLOOD_RATE: u64 = 64 << 20;
@@ -38,7 +36,6 @@ pub struct LogDirectory {
     disk: Arc<dyn Disk>,
     points: RecoveryPoints,
     high_watermarks: OffsetCheckpoint,
-    pub(crate) sidelined_epochs: SidelinedEpochs,
     journal: Journal,
     committer: Committer,
     /// The logs that a checkpoint names and that were missing at the start.
@@ -85,7 +82,6 @@ impl LogDirectory {
         Ok(LogDirectory {
             id,
             role,
-            sidelined_epochs: SidelinedEpochs::new(runtime, &disk),
             committer: Committer::with_journal(runtime, disk.clone(), &journal),
             journal,
             disk,
@@ -184,11 +180,18 @@ impl LogDirectory {
     }
 
     /// Whether the log in `dir` has files with records that a leader lacked. Of those that an earlier
-    /// process has left there, only the ones of a sidelined leader are known.
+    /// process has left there, only the ones of a sidelined leader of an earlier release are known.
     pub(crate) async fn has_rescue(&self, dir: &str) -> bool {
         let is_noted = self.noted_rescues().iter().any(|noted| noted == dir);
-        let is_expected = is_noted || self.sidelined_epochs.may_name(dir).await;
+        let is_expected = is_noted || self.has_sidelined_epochs().await;
         is_expected && self.has_rescued_files(dir).await
+    }
+
+    async fn has_sidelined_epochs(&self) -> bool {
+        match self.disk.open(SIDELINED_EPOCHS, Open::Read).await {
+            Ok(_) => true,
+            Err(error) => error.kind() != ErrorKind::NotFound,
+        }
     }
 
     async fn has_rescued_files(&self, dir: &str) -> bool {

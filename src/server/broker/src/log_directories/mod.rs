@@ -3,7 +3,6 @@
 //! then the node stops.
 
 pub(crate) mod log_directory;
-mod sidelined_epochs;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

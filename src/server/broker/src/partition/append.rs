@@ -78,16 +78,20 @@ impl Partition {
         verification: Option<Verification>,
         request: Option<&Request>,
     ) -> Result<Appended, Refused> {
-        if acks != Acks::All && self.state.with(|state| state.note_lone_append()).await {
-            self.services.counters.note_lone_append();
-        }
-
         let origin = Origin::Client {
             verification,
             request: request.cloned(),
         };
-        self.append_checked(batches, acks, origin, LeaderEpoch::UNKNOWN)
-            .await
+        let appended = self
+            .append_checked(batches, acks, origin, LeaderEpoch::UNKNOWN)
+            .await?;
+
+        if acks != Acks::All {
+            let end = appended.wait.required.offset();
+            let note = |state: &mut State| state.lone_end = state.lone_end.max(end);
+            self.state.with(note).await;
+        }
+        Ok(appended)
     }
 
     /// Appends the records of a coordinator, but only in `leader_epoch`. As in Kafka, the in-sync
@@ -313,7 +317,7 @@ impl Partition {
         loop {
             // The produce is added under the lock of the state, so that it misses no change.
             let checked = self.state.with(|state| {
-                if let Acknowledgement::Done(code) = state.replica.acknowledgement(wait) {
+                if let Acknowledgement::Done(code) = self.answer_of(&state.replica, wait) {
                     return ControlFlow::Break(code);
                 }
                 let now = self.runtime.clock.now();
@@ -370,7 +374,7 @@ impl Partition {
     pub async fn acknowledgement(&self, wait: AckWait) -> Acknowledgement {
         let acknowledgement = self
             .state
-            .with(|state| state.replica.acknowledgement(wait))
+            .with(|state| self.answer_of(&state.replica, wait))
             .await;
 
         match acknowledgement {

@@ -1,100 +1,43 @@
 //! Ends a leadership without the writer, which a hung disk may hold for ever. Clients that wait for
 //! that writer are sent to the new leader at once, instead of after their own timeouts.
+//! `sickness/handovers.rs` has the steps that come before.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use milena_log::{Log, LogError};
+use milena_log::Log;
 use milena_probe::sometimes;
-use milena_replica::Event;
+use milena_replica::{AckWait, Acknowledgement, Acks, Event, Replica};
 use milena_runtime::sync::OwnedMutexGuard;
 use milena_runtime::{BoxFuture, Lane, select};
-use milena_types::{ErrorCode, LeaderEpoch};
+use milena_types::{ErrorCode, LeaderEpoch, Offset};
 
+use crate::partition::Partition;
 use crate::partition::refused::Refused;
-use crate::partition::{Partition, State};
-
-/// The pause after a failure to store an epoch, as on a full disk.
-const RETRY_DELAY: Duration = Duration::from_secs(5);
-
-impl State {
-    /// Notes an append that waits for no follower. Returns whether a follower could take over.
-    pub(super) fn note_lone_append(&mut self) -> bool {
-        // Producers still write to a former leader for a moment. It refuses that, and must keep the
-        // epoch in which it led.
-        let Some(isr_size) = self.isr_size() else {
-            return false;
-        };
-
-        self.lone_append_in = Some(self.replica.leader_epoch());
-        isr_size > 1
-    }
-}
 
 impl Partition {
-    /// Whether an append of the current leader epoch has waited for no follower.
-    pub(crate) fn has_appended_alone(&self) -> bool {
+    /// The end of the records that may have been acknowledged without the followers.
+    pub(crate) fn lone_end(&self) -> Offset {
         self.state
-            .with_now(|state| state.lone_append_in == Some(state.replica.leader_epoch()))
+            .with_now(|state| state.lone_end.min(state.replica.own_end().offset()))
     }
 
-    /// Notes that the controller may replace this leader, because its broker is sick.
-    pub(crate) fn expect_replacement(self: &Arc<Partition>) {
-        let unstored = self.state.with_now(|state| {
-            state.sidelined_in = Some(state.replica.leader_epoch());
-            if state.stored_lone_epoch == state.lone_append_in {
-                return None;
-            }
-            state.stored_lone_epoch = state.lone_append_in;
-            state.lone_append_in
-        });
-
-        // The disk may be the sick part, so nothing waits for it.
-        if let Some(epoch) = unstored {
-            let storing = self.clone().store_lone_epoch(epoch);
-            self.runtime.spawn(Lane::Data, "sidelined-epoch", storing);
+    /// The answer of `replica` to a produce. During a handover, it waits until its records are
+    /// committed: the successor has no others.
+    pub(super) fn answer_of(&self, replica: &Replica, wait: AckWait) -> Acknowledgement {
+        let answer = replica.acknowledgement(wait);
+        let is_lone = wait.acks == Acks::Leader
+            && answer == Acknowledgement::Done(ErrorCode::None)
+            && replica.high_watermark().offset() < wait.required.offset();
+        if is_lone && self.services.handovers.holds(self.id) {
+            sometimes!("a produce with acks=1 waited for a handover");
+            return Acknowledgement::Wait;
         }
+        answer
     }
 
-    /// Tries until the disk has `epoch`, since this broker may no longer lead by then.
-    async fn store_lone_epoch(self: Arc<Partition>, epoch: LeaderEpoch) {
-        let partition = self.name.to_string();
-        let is_current = |state: &mut State| state.stored_lone_epoch == Some(epoch);
-        while !self.directory().has_failed() && self.state.with(is_current).await {
-            let epochs = &self.directory().sidelined_epochs;
-            let Err(error) = epochs.store(&partition, epoch).await else {
-                return;
-            };
-
-            tracing::warn!(
-                partition,
-                %error,
-                "a restart now could delete records that only this broker acknowledged"
-            );
-            self.runtime.sleep(RETRY_DELAY).await;
-        }
-    }
-
-    /// Whether this broker acknowledged records alone in the `last` epoch of its log, and was
-    /// sidelined. Apache Kafka would have kept that leader, and with it those records.
-    pub(crate) async fn was_replaced_early(
-        &self,
-        last: Option<LeaderEpoch>,
-    ) -> Result<bool, LogError> {
-        let Some(epoch) = last else {
-            return Ok(false);
-        };
-        let is_remembered =
-            |state: &mut State| state.lone_append_in == last && state.sidelined_in >= last;
-        if self.state.with(is_remembered).await {
-            return Ok(true);
-        }
-
-        let dir = self.name.to_string();
-        self.directory()
-            .sidelined_epochs
-            .contains(&dir, epoch)
-            .await
+    /// Lets the waiting produces ask for their answers again.
+    pub(crate) fn review_produces(&self) {
+        self.state.with_now(|state| state.produces.wake_all());
     }
 
     /// The controller has said that the leader epoch `ended` is over. An append may still complete

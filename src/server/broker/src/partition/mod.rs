@@ -50,6 +50,7 @@ use crate::fetch::purgatory::Purgatory;
 use crate::fetch::waiters::{Kind, Waiters};
 use crate::log_directories::log_directory::LogDirectory;
 use crate::replication_throttles::{Throttled, Throttles};
+use crate::sickness::handovers::Handovers;
 use awaited_markers::AwaitedMarkers;
 use condition::{Completeness, Repair};
 use copying::CopyRules;
@@ -120,6 +121,7 @@ pub(crate) struct PartitionServices {
     pub(crate) cache_memory: CacheMemory,
     pub(crate) producer_memory: Arc<ProducerMemory>,
     pub(crate) counters: Arc<PartitionCounters>,
+    pub(crate) handovers: Arc<Handovers>,
 }
 
 /// The parts of a partition that can be used while its writer is locked.
@@ -161,12 +163,8 @@ pub(crate) struct State {
     source_start: Offset,
     /// The last leader epoch that ended without the writer.
     deposed_in: Option<LeaderEpoch>,
-    /// The last leader epoch with an append that did not wait for the followers in the ISR.
-    lone_append_in: Option<LeaderEpoch>,
-    /// The last leader epoch in which this broker was sidelined.
-    sidelined_in: Option<LeaderEpoch>,
-    /// The last value of `lone_append_in` that was given to the disk.
-    stored_lone_epoch: Option<LeaderEpoch>,
+    /// The end of the last append of a client that does not wait for the followers.
+    lone_end: Offset,
     /// The replicas outside the ISR that have all committed records (KIP-966).
     pub(crate) elr: Vec<NodeId>,
     /// The first invariant that the core or the log has broken.
@@ -307,9 +305,7 @@ impl Partition {
             copy: CopyRules::NONE,
             source_start: Offset::ZERO,
             deposed_in: None,
-            lone_append_in: None,
-            sidelined_in: None,
-            stored_lone_epoch: None,
+            lone_end: Offset::ZERO,
             elr: Vec::new(),
             violation: log.violation().cloned(),
             has_resigned: false,
@@ -522,7 +518,7 @@ impl Partition {
         }
         state
             .produces
-            .take_answered(|wait| state.replica.acknowledgement(wait))
+            .take_answered(|wait| self.answer_of(&state.replica, wait))
     }
 
     /// The state of this replica.

@@ -95,6 +95,7 @@ mod tests {
     use crate::partition::report_queue::ReportQueue;
     use crate::partition::settings::PartitionSettings;
     use crate::replication_throttles::{Throttled, Throttles};
+    use crate::sickness::handovers::Handovers;
 
     const NODE: NodeId = NodeId(1);
     const FOLLOWER: NodeId = NodeId(2);
@@ -109,6 +110,7 @@ mod tests {
             cache_memory: Default::default(),
             producer_memory: ProducerMemory::new(runtime, 100),
             counters: Arc::new(PartitionCounters::new(runtime)),
+            handovers: Arc::new(Handovers::new(runtime)),
         }
     }
 

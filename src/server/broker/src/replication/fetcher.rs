@@ -16,7 +16,7 @@ use std::time::Duration;
 use milena_history::EventKind;
 use milena_machine::exponential_backoff;
 use milena_probe::sometimes;
-use milena_rpc::{RpcClient, RpcConfig};
+use milena_rpc::{RpcClient, RpcConfig, Traffic};
 use milena_runtime::{Lane, Runtime, Shared, select};
 use milena_types::{Instant, LeaderEpoch, NodeId, TopicIdPartition};
 
@@ -72,6 +72,8 @@ struct Fetcher {
     /// Those of them that can be fetched now.
     wanted: Wanted,
     client: Option<RpcClient>,
+    /// What all its connections have received.
+    traffic: Shared<Traffic>,
     session: LeaderSession,
     appends: AnswerAppends,
     syncing: SyncingAnswers,
@@ -97,6 +99,7 @@ pub(crate) fn start(context: &FetcherContext, leader: NodeId) -> Inbox {
         followed: FollowedPartitions::new(inbox.clone()),
         wanted: Wanted::new(),
         client: None,
+        traffic: context.peers.add_fetcher(leader),
         session: LeaderSession::default(),
         appends: AnswerAppends::new(&context.runtime, changed.clone()),
         syncing: SyncingAnswers::default(),
@@ -153,7 +156,7 @@ impl Fetcher {
             Err(reason) => {
                 self.client = None;
                 self.log_failure(&reason);
-                self.context.peers.suspect(self.leader).await;
+                self.context.peers.suspect(self.leader, &self.traffic).await;
                 let wait =
                     exponential_backoff(fetch_backoff::FIRST, self.backoff_max(), self.failures);
                 self.failures = self.failures.saturating_add(1);
@@ -312,7 +315,8 @@ impl Fetcher {
         let wait = self.syncing.wait_at_leader(config.fetch_wait_max, sent_at);
 
         let request = async {
-            let client = connect(&self.context, self.leader, &mut self.client).await?;
+            let client =
+                connect(&self.context, self.leader, &self.traffic, &mut self.client).await?;
             let follower = Follower {
                 registration: &self.context.registration,
                 config,
@@ -325,7 +329,7 @@ impl Fetcher {
         let answered = select! {
             answered = request => Some(answered?),
             () = until_obsolete(&self.followed.inbox.changes, &self.wanted) => None,
-            never = suspect_while_late(&self.context, self.leader, &mut self.late_alarm) => match never {},
+            never = suspect_while_late(&self.context, self.leader, &self.traffic, &mut self.late_alarm) => match never {},
         };
         let Some((client, answers)) = answered else {
             // a leader that lost its power never answers earlier requests, even after it is back
@@ -465,6 +469,7 @@ async fn syncing_ends(applied: &[(PartitionToFetch, NextStep)]) -> SyncingEnds {
 async fn connect(
     context: &FetcherContext,
     leader: NodeId,
+    traffic: &Shared<Traffic>,
     kept: &mut Option<RpcClient>,
 ) -> Result<RpcClient, FetchError> {
     if let Some(client) = kept.as_ref()
@@ -486,7 +491,7 @@ async fn connect(
         request_timeout: server.replication.socket_timeout + server.replication.fetch_wait_max,
         lane: Lane::Data,
         security: context.config.inter_broker.clone(),
-        traffic: Some(context.peers.traffic(leader)),
+        traffic: Some(traffic.clone()),
         ..RpcConfig::new(&format!("broker-{}-fetcher", server.node_id))
     };
 
@@ -500,12 +505,13 @@ async fn connect(
 async fn suspect_while_late(
     context: &FetcherContext,
     leader: NodeId,
+    traffic: &Shared<Traffic>,
     alarm: &mut Alarm,
 ) -> Infallible {
     let usual_wait = context.config.server.replication.fetch_wait_max;
     loop {
         alarm.until(alarm.now().after(usual_wait + LATE)).await;
-        context.peers.suspect(leader).await;
+        context.peers.suspect(leader, traffic).await;
     }
 }
 

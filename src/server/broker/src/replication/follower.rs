@@ -291,8 +291,7 @@ impl Partition {
     }
 
     /// Truncates the log to `to`. The leader's log starts at `leader_start`. Committed records are
-    /// set aside if this log `may_be_last_copy` of them, and so is what a sidelined leader has
-    /// acknowledged alone.
+    /// set aside if this log `may_be_last_copy` of them.
     async fn truncate(
         self: &Arc<Partition>,
         writer: &mut Option<Log>,
@@ -302,11 +301,6 @@ impl Partition {
     ) -> NextStep {
         let Some(log) = writer.as_mut() else {
             return NextStep::BackOff;
-        };
-
-        let was_replaced_early = match self.was_replaced_early(log.latest_epoch()).await {
-            Ok(was_replaced_early) => was_replaced_early,
-            Err(error) => return self.truncation_failed(&error),
         };
 
         // Afterwards nothing would report the remaining records as durable.
@@ -322,18 +316,10 @@ impl Partition {
             .with(|state| state.replica.high_watermark())
             .await;
         let first = to.max(leader_start).max(log.local_start());
-        let has_committed = may_be_last_copy && first < high_watermark.offset();
-        let acknowledged = if was_replaced_early {
-            first..log.log_end_offset().offset()
-        } else if has_committed {
-            first..high_watermark.offset()
-        } else {
-            first..first
-        };
-        let removal = if acknowledged.is_empty() {
-            Removal::Delete
-        } else {
+        let removal = if may_be_last_copy && first < high_watermark.offset() {
             Removal::SetAside
+        } else {
+            Removal::Delete
         };
 
         let next = if to < log.local_start() {
@@ -344,7 +330,7 @@ impl Partition {
 
         if removal == Removal::SetAside && next == NextStep::Fetch {
             self.rescue_aside_files().await;
-            self.report_set_aside(acknowledged, has_committed);
+            self.report_set_aside(first..high_watermark.offset());
         }
         next
     }
@@ -353,10 +339,6 @@ impl Partition {
     /// that only this log has. If it cannot, as on a full disk, the whole log must be set aside.
     pub(crate) async fn rescue_before_move(self: &Arc<Partition>) -> Removal {
         self.stop_leading().await;
-        if let Err(lone) = self.set_lone_records_aside().await {
-            self.report_set_aside(lone, false);
-            return Removal::SetAside;
-        }
 
         // A crash or a full disk may have left records inside the log's directory.
         let dir = self.name.to_string();
@@ -367,35 +349,6 @@ impl Partition {
             Removal::SetAside
         } else {
             Removal::Delete
-        }
-    }
-
-    /// A sidelined leader may never have reached its successor, and then no truncation has set its last
-    /// records aside. The error has their offsets if they are still in the log.
-    async fn set_lone_records_aside(self: &Arc<Partition>) -> Result<(), Range<Offset>> {
-        let mut writer = self.writer.lock().await;
-        let Some(log) = writer.as_ref() else {
-            return Ok(());
-        };
-
-        let high_watermark = self
-            .state
-            .with(|state| state.replica.high_watermark())
-            .await;
-        let first = high_watermark.offset().max(log.local_start());
-        let end = log.log_end_offset().offset();
-        if first >= end {
-            return Ok(());
-        }
-
-        let next = match self.was_replaced_early(log.latest_epoch()).await {
-            Ok(true) => self.truncate(&mut writer, first, Offset::ZERO, false).await,
-            Ok(false) => return Ok(()),
-            Err(error) => self.truncation_failed(&error),
-        };
-        match next {
-            NextStep::Fetch => Ok(()),
-            _ => Err(first..end),
         }
     }
 
@@ -424,12 +377,8 @@ impl Partition {
         directory.note_rescue(to);
     }
 
-    fn report_set_aside(&self, offsets: Range<Offset>, has_committed: bool) {
-        sometimes!("a follower set committed records aside", has_committed);
-        sometimes!(
-            "a sidelined leader set uncommitted records aside",
-            !has_committed
-        );
+    fn report_set_aside(&self, offsets: Range<Offset>) {
+        sometimes!("a follower set committed records aside");
 
         let count = offsets.end.get().abs_diff(offsets.start.get());
         self.services.counters.set_aside_records.inc_by(count);

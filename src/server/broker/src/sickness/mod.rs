@@ -3,6 +3,7 @@
 //! probes wait for a disk or a peer.
 
 mod disk_watch;
+pub(crate) mod handovers;
 pub(crate) mod peer_probes;
 mod progress;
 
@@ -16,16 +17,16 @@ use milena_metadata::{BrokerCondition, LeaderClaim, Sickness, Sidelined, Symptom
 use milena_metrics::{Metric, Report};
 use milena_rpc::ConnectionInfo;
 use milena_runtime::{Lane, Meter, Runtime, Shared};
-use milena_types::{Instant, LeaderEpoch, NodeId, PartitionIndex, TopicIdPartition, Uuid};
+use milena_types::{Instant, LeaderEpoch, NodeId, Uuid};
 
 use crate::broker_config::BrokerConfig;
 use crate::log_directories::LogDirectories;
 use crate::metadata_view::MetadataView;
-use crate::partition::counters::PartitionCounters;
 use crate::recorder::Recorder;
 use crate::registration::Registration;
 use crate::snapshot::Hosted;
 use disk_watch::DiskWatch;
+use handovers::{Handovers, online};
 use peer_probes::PeerProbes;
 use progress::Progress;
 
@@ -34,8 +35,6 @@ const METADATA_DELAY_MAX: Duration = Duration::from_secs(1);
 /// How many answers a connection gets from metadata that is stuck. A tool that asks once would fail
 /// without one. A client that keeps asking has found that they are wrong.
 const OUTDATED_ANSWERS_MAX: u32 = 3;
-/// For how long an append with `acks=1` is reported: longer than the controller waits because of it.
-const LONE_APPEND_MEMORY: Duration = Duration::from_secs(30);
 
 const SIDELINED: Metric = Metric::gauge(
     "milena_broker_sidelined",
@@ -62,9 +61,9 @@ pub(crate) struct SicknessWatch {
     pub(crate) peers: PeerProbes,
     /// `min.insync.replicas` in the settings that this broker started with.
     min_insync_replicas: usize,
-    counters: Arc<PartitionCounters>,
-    /// When a heartbeat last found that there had been a lone append.
-    lone_append_at: Shared<Option<Instant>>,
+    handovers: Arc<Handovers>,
+    /// What the history was last told about this broker.
+    recorded: Shared<Option<String>>,
     /// A metadata offset of the controller, and when this broker heard of it.
     awaited: Shared<Option<(i64, Instant)>>,
     /// How often each connection has asked for metadata that was stuck.
@@ -78,7 +77,7 @@ impl SicknessWatch {
         directories: &LogDirectories,
         metadata: &MetadataView,
         recorder: &Recorder,
-        counters: &Arc<PartitionCounters>,
+        handovers: &Arc<Handovers>,
     ) -> SicknessWatch {
         let sick_time = config.server.replication.sick_time;
         let mut disks = Vec::new();
@@ -105,8 +104,8 @@ impl SicknessWatch {
                 .min_insync_replicas
                 .try_into()
                 .unwrap_or(1),
-            counters: counters.clone(),
-            lone_append_at: runtime.shared(None),
+            handovers: handovers.clone(),
+            recorded: runtime.shared(None),
             awaited: runtime.shared(None),
             outdated_answers: runtime.shared(BTreeMap::new()),
         }
@@ -132,7 +131,6 @@ impl SicknessWatch {
         let mut symptoms = Symptoms {
             is_blocked: self.is_blocked(lane).await,
             unreachable: self.peers.unreachable(),
-            acknowledges_alone: self.acknowledges_alone(),
             min_insync_replicas: self.min_insync_replicas,
             ..Symptoms::default()
         };
@@ -151,6 +149,8 @@ impl SicknessWatch {
         if !self.own_sidelined().is_empty() {
             symptoms.claims = self.claims();
         }
+        let snapshot = self.metadata.snapshot_now();
+        symptoms.handovers = self.handovers.advance(&snapshot, self.runtime.clock.now());
         Some(symptoms)
     }
 
@@ -162,15 +162,10 @@ impl SicknessWatch {
         let is_stuck = is_confirmed && self.is_metadata_late();
 
         let before = self.own_sidelined();
-        let sick = [verdict.sidelined, verdict.restarting].concat();
+        let sick = [&verdict.sidelined[..], &verdict.restarting[..]].concat();
         self.metadata.publish_sickness(sick, is_stuck);
         let after = self.own_sidelined();
         if after != before {
-            self.record(&after);
-            if before.is_empty() {
-                self.expect_replacements();
-            }
-
             let ids = after
                 .iter()
                 .filter_map(|case| case.directory)
@@ -189,15 +184,15 @@ impl SicknessWatch {
             .await;
 
         let snapshot = self.metadata.snapshot_now();
-        for claim in verdict.deposed {
-            let id = TopicIdPartition {
-                topic_id: Uuid(claim.topic),
-                partition: PartitionIndex(claim.partition),
-            };
-            if let Some(Hosted::Online(partition)) = snapshot.hosted.get(&id) {
+        for claim in &verdict.deposed {
+            if let Some(partition) = online(&snapshot, claim.id()) {
                 partition.depose(LeaderEpoch(claim.epoch)).await;
             }
         }
+
+        let now = self.runtime.clock.now();
+        self.handovers.follow(&verdict, &snapshot, now);
+        self.record(&after, self.handovers.is_any_stuck(now));
     }
 
     /// Whether the client that asks for leaders or coordinators must ask another broker.
@@ -282,16 +277,6 @@ impl SicknessWatch {
         sidelined
     }
 
-    fn acknowledges_alone(&self) -> bool {
-        let now = self.runtime.clock.now();
-        self.lone_append_at.with_now(|seen_at| {
-            if self.counters.take_lone_append() {
-                *seen_at = Some(now);
-            }
-            seen_at.is_some_and(|at| now.since(at) < LONE_APPEND_MEMORY)
-        })
-    }
-
     fn is_metadata_late(&self) -> bool {
         let Some((offset, since)) = self.awaited.with_now(|awaited| *awaited) else {
             return false;
@@ -300,18 +285,7 @@ impl SicknessWatch {
         self.metadata.offset().get() < offset && waited >= METADATA_DELAY_MAX
     }
 
-    /// Prepares all partitions, including those that have just got another leader. The controller
-    /// does not wait for claims if it has not heard of any append with `acks=1` yet.
-    fn expect_replacements(&self) {
-        for hosted in self.metadata.snapshot_now().hosted.values() {
-            if let Hosted::Online(partition) = hosted {
-                partition.expect_replacement();
-            }
-        }
-    }
-
-    /// The partitions that this broker leads, and that another one could take over. Each is prepared
-    /// for that.
+    /// The partitions that this broker leads, and that have another replica in sync.
     fn claims(&self) -> Vec<LeaderClaim> {
         let snapshot = self.metadata.snapshot_now();
         let mut claims = Vec::new();
@@ -320,28 +294,20 @@ impl SicknessWatch {
                 continue;
             };
 
-            let id = partition.id;
-            let registered = snapshot.image.partition(id.topic_id, id.partition);
-            let has_eligible = registered.is_some_and(|registered| !registered.elr.is_empty());
             let standing = partition.standing();
-            if standing
-                .leads
-                .is_some_and(|(_, isr)| isr.len() > 1 || has_eligible)
-            {
-                partition.expect_replacement();
+            if standing.leads.is_some_and(|(_, isr)| isr.len() > 1) {
                 claims.push(LeaderClaim {
-                    topic: id.topic_id.0,
-                    partition: id.partition.get(),
+                    topic: partition.id.topic_id.0,
+                    partition: partition.id.partition.get(),
                     epoch: standing.leader_epoch.get(),
-                    is_replicated: !partition.has_appended_alone(),
                 });
             }
         }
         claims
     }
 
-    /// Tells the log and `milena doctor` what is sidelined of this broker from now on.
-    fn record(&self, own: &[Sidelined]) {
+    /// Tells the log and `milena doctor` what is sidelined of this broker now, if that has changed.
+    fn record(&self, own: &[Sidelined], keeps_leading: bool) {
         let mut reasons = Vec::new();
         for sidelined in own {
             let mut directories = self.disks.iter().map(|watch| &watch.directory);
@@ -351,11 +317,24 @@ impl SicknessWatch {
         }
         reasons.dedup();
 
-        let (kind, what) = if reasons.is_empty() {
-            (EventKind::Readmitted, "is no longer sidelined".to_owned())
-        } else {
-            let what = format!("is sidelined because {}", reasons.join(", and "));
-            (EventKind::Sidelined, what)
+        let mut state = None;
+        if !reasons.is_empty() {
+            let mut what = format!("is sidelined because {}", reasons.join(", and "));
+            if keeps_leading {
+                what += "; it keeps leading where no follower gets the records that it has \
+                         taken with acks=1 or acks=0";
+            }
+            state = Some(what);
+        }
+
+        let replace = |recorded: &mut Option<String>| std::mem::replace(recorded, state.clone());
+        if self.recorded.with_now(replace) == state {
+            return;
+        }
+
+        let (kind, what) = match state {
+            Some(what) => (EventKind::Sidelined, what),
+            None => (EventKind::Readmitted, "is no longer sidelined".to_owned()),
         };
         tracing::warn!("this broker {what}");
         self.recorder.record_own(kind, None, &what);

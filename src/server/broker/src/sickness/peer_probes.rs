@@ -1,12 +1,12 @@
-//! Finds the brokers from which no records reach this one. A fetch that fails or is late only raises
-//! a suspicion, which ends as soon as records arrive. The leader may have none to send, above all
-//! after it has lost its leaderships, so a probe asks it for as many bytes.
+//! Finds the leaders from which no records reach this broker. Only a fetch that fails or is late
+//! raises a suspicion, and any answer to its fetcher ends it. A probe can end it too, since the leader
+//! may be reading old records, or have lost its leaderships. But a probe needs a new connection,
+//! so its failure says nothing against the open ones.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join;
 use milena_rpc::{RpcClient, RpcConfig, Traffic};
 use milena_runtime::{Lane, Runtime, Shared};
 use milena_types::NodeId;
@@ -30,9 +30,10 @@ pub(crate) struct PeerProbes {
     runtime: Runtime,
     config: Arc<BrokerConfig>,
     metadata: MetadataView,
-    /// For each suspect, the brokers that its task has found to be unreachable by now.
-    suspects: Shared<BTreeMap<NodeId, Vec<NodeId>>>,
-    traffic: Shared<BTreeMap<NodeId, Shared<Traffic>>>,
+    /// For each suspect, whether it counts as unreachable by now.
+    suspects: Shared<BTreeMap<NodeId, bool>>,
+    /// What each fetcher has got from its leader.
+    traffic: Shared<Vec<(NodeId, Shared<Traffic>)>>,
 }
 
 impl PeerProbes {
@@ -45,71 +46,67 @@ impl PeerProbes {
             runtime: runtime.clone(),
             config: config.clone(),
             metadata: metadata.clone(),
-            traffic: runtime.shared(BTreeMap::new()),
+            traffic: runtime.shared(Vec::new()),
             suspects: runtime.shared(BTreeMap::new()),
         }
     }
 
-    /// Where the fetchers count what they get from `peer`.
-    pub(crate) fn traffic(&self, peer: NodeId) -> Shared<Traffic> {
-        let new = || self.runtime.shared(Traffic::default());
+    /// Where a new fetcher counts what it gets from `peer`.
+    pub(crate) fn add_fetcher(&self, peer: NodeId) -> Shared<Traffic> {
+        let traffic = self.runtime.shared(Traffic::default());
         self.traffic
-            .with_now(|all| all.entry(peer).or_insert_with(new).clone())
+            .with_now(|all| all.push((peer, traffic.clone())));
+        traffic
     }
 
-    /// Watches `peer` until data arrives from it, or until it is fenced.
-    pub(crate) async fn suspect(&self, peer: NodeId) {
+    /// Watches `peer` until data arrives from it, or until it is fenced. `fetcher` waits for it.
+    pub(crate) async fn suspect(&self, peer: NodeId, fetcher: &Shared<Traffic>) {
         let Some(sick_time) = self.config.server.replication.sick_time else {
             return;
         };
 
-        let add = |suspects: &mut BTreeMap<NodeId, Vec<NodeId>>| {
+        let add = |suspects: &mut BTreeMap<NodeId, bool>| {
             let is_new = !suspects.contains_key(&peer);
             suspects.entry(peer).or_default();
             is_new
         };
         if self.suspects.with(add).await {
-            let probing = self.clone().probe(peer, sick_time);
+            let probing = self.clone().probe(peer, fetcher.clone(), sick_time);
             self.runtime.spawn(Lane::Data, "peer-probe", probing);
         }
     }
 
     pub(super) fn unreachable(&self) -> Vec<i32> {
-        let mut unreachable = BTreeSet::new();
         self.suspects.with_now(|suspects| {
-            unreachable.extend(suspects.values().flatten().map(|peer| peer.get()));
-        });
-        Vec::from_iter(unreachable)
+            let unreachable = suspects
+                .iter()
+                .filter(|(_, is_unreachable)| **is_unreachable);
+            unreachable.map(|(peer, _)| peer.get()).collect()
+        })
     }
 
-    async fn probe(self, peer: NodeId, sick_time: Duration) {
+    async fn probe(self, peer: NodeId, fetcher: Shared<Traffic>, sick_time: Duration) {
         // At least two attempts must fail, so one pause of this process blames nobody.
         let timeout = sick_time / 2;
         let mut failing_for = Duration::ZERO;
-        let mut third = self.third_broker(peer);
+        let responses_before = fetcher.with(|traffic| traffic.responses).await;
 
         while self.metadata.snapshot().await.image.is_active(peer) {
             let began = self.runtime.clock.now();
-            let ask_third = async {
-                match third {
-                    Some(third) if !failing_for.is_zero() => self.answers(third, timeout).await,
-                    _ => false,
-                }
-            };
-            let (peer_answers, third_answers) = join(self.answers(peer, timeout), ask_third).await;
-            if peer_answers {
+            let bytes_before = self.bytes_from(peer);
+            if self.runtime.timeout(timeout, self.reaches(peer)).await == Ok(true) {
                 break;
             }
-            if third_answers {
-                third = None;
+
+            // The empty answers to another fetcher prove nothing, since small packets may still pass.
+            let is_answered = fetcher.with(|traffic| traffic.responses).await > responses_before;
+            if is_answered || self.bytes_from(peer) >= bytes_before + PROOF_BYTES {
+                break;
             }
 
             failing_for += self.runtime.clock.now().since(began).min(timeout) + RETRY_DELAY;
             if failing_for >= sick_time {
-                let unreachable = Vec::from_iter(third.into_iter().chain([peer]));
-                self.suspects
-                    .with(|all| all.insert(peer, unreachable))
-                    .await;
+                self.suspects.with(|all| all.insert(peer, true)).await;
             }
             self.runtime.sleep(RETRY_DELAY).await;
         }
@@ -117,24 +114,13 @@ impl PeerProbes {
         self.suspects.with(|all| all.remove(&peer)).await;
     }
 
-    /// Another broker to try if `peer` does not answer. If this broker is cut off but follows only
-    /// one leader, a single broken link would make the controller blame that healthy leader.
-    fn third_broker(&self, peer: NodeId) -> Option<NodeId> {
-        let snapshot = self.metadata.snapshot_now();
-        let own = self.config.server.node_id;
-        let mut brokers = snapshot.image.brokers().map(|broker| broker.id);
-        brokers.find(|id| *id != own && *id != peer && snapshot.image.is_active(*id))
-    }
-
-    /// Whether `peer` answers a probe within `timeout`, or sends as many bytes of records meanwhile.
-    async fn answers(&self, peer: NodeId, timeout: Duration) -> bool {
-        let traffic = self.traffic(peer);
-        let before = traffic.with(|traffic| traffic.response_bytes).await;
-        let answer = self.runtime.timeout(timeout, self.reaches(peer)).await;
-
-        // On a link that is full of records, the probe may wait behind them.
-        let fetched = traffic.with(|traffic| traffic.response_bytes).await - before;
-        answer == Ok(true) || fetched >= PROOF_BYTES
+    fn bytes_from(&self, peer: NodeId) -> u64 {
+        self.traffic.with_now(|all| {
+            let fetchers = all.iter().filter(|(leader, _)| *leader == peer);
+            fetchers
+                .map(|(_, traffic)| traffic.with_now(|traffic| traffic.response_bytes))
+                .sum()
+        })
     }
 
     /// Whether `peer` accepts a connection, lets this broker log in, and answers a large request.

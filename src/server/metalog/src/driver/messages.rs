@@ -167,13 +167,11 @@ impl Driver {
         let voters = quorum.voters();
         let leader_endpoints = quorum.leader_endpoints();
         let high_watermark = quorum.known_high_watermark();
-        let predecessor = quorum.predecessor();
 
         let known = &self.messages.quorum_info;
         let is_unchanged = known.leader_endpoints == leader_endpoints
             && known.high_watermark == high_watermark
-            && known.voters.as_ref() == Some(voters)
-            && known.predecessor == predecessor;
+            && known.voters.as_ref() == Some(voters);
         if is_unchanged {
             return;
         }
@@ -182,7 +180,6 @@ impl Driver {
             leader_endpoints: leader_endpoints.to_vec(),
             high_watermark,
             voters: Some(voters.clone()),
-            predecessor,
         };
         self.messages.quorum_info = info.clone();
         self.published.change(|state| state.quorum = info).await;

@@ -18,7 +18,7 @@ use crate::api_error::ApiError;
 use crate::decide::Decision;
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{Image, Topic, online_directory};
-use crate::sickness::{Fitness, Sidelined, fitness};
+use crate::sickness::{Fitness, Sidelined, fitness, is_cut_off};
 
 /// A request that needs more elections is rejected as a whole, as in Kafka.
 const RECORDS_MAX: usize = 10_000;
@@ -171,7 +171,7 @@ pub(super) fn elect(
     // A sick replica that its ISR needs would hand over again at once.
     let is_sick_follower = |replica| {
         partition.leader.is_some_and(|leader| leader != replica)
-            && fitness(sick, partition, replica) != Fitness::Healthy
+            && (fitness(sick, partition, replica) != Fitness::Healthy || is_cut_off(sick, replica))
     };
     let is_able = |replica: NodeId| {
         image.is_active(replica)

@@ -1,17 +1,19 @@
 //! Takes sick replicas out of their ISRs (`sickness`). No ISR falls below `min.insync.replicas`
-//! here, and each new leader has all committed records.
+//! here, and each new leader has all records that its predecessor has acknowledged.
 
 use milena_probe::{always, sometimes};
 use milena_types::{Instant, NodeId, PartitionIndex, Uuid};
+use milena_wire::messages::partition_change_record::PartitionChangeRecord;
 use milena_wire::metadata_record::MetadataRecord;
 
 use super::partition_change::{Change, Election};
 use super::reassignment::Assignment;
+use crate::apply::NO_LEADER_CHANGE;
 use crate::decide::Decision;
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{Image, Partition, Topic, online_directory};
 use crate::sessions::Sessions;
-use crate::sickness::{Fitness, Sidelines, Symptoms, Verdict, fitness};
+use crate::sickness::{Fitness, LeaderClaim, Sidelines, Symptoms, Verdict, fitness, is_cut_off};
 
 /// Adds to the `decision` of a heartbeat what follows from its `symptoms`.
 pub(crate) fn judge_symptoms(
@@ -27,10 +29,11 @@ pub(crate) fn judge_symptoms(
         sidelines.forget(broker);
 
         // Its leaders must still know whom not to wait for.
-        return (!sidelines.current().is_empty()).then(|| sidelines.verdict());
+        return (!sidelines.current().is_empty()).then(|| sidelines.verdict(NodeId(broker)));
     };
 
     let mut deposed = symptoms.claims.clone();
+    deposed.extend(symptoms.handovers.iter().map(|handover| handover.claim));
     deposed.retain(|claim| {
         let partition = image.partition(Uuid(claim.topic), PartitionIndex(claim.partition));
         partition.is_some_and(|partition| partition.leader_epoch.get() > claim.epoch)
@@ -47,25 +50,61 @@ pub(crate) fn judge_symptoms(
 
     // The image does not show the records that the heartbeat has caused so far.
     if decision.records.is_empty() && sidelines.begin_review(now) {
-        let is_alive = |id: NodeId| {
-            let broker = image.broker(id).filter(|broker| broker.is_active());
-            broker.is_some_and(|broker| sessions.may_be_alive(id, broker.epoch, now))
-        };
-
-        for topic in image.topics() {
-            for (index, partition) in &topic.partitions {
-                let change =
-                    without_sidelined(image, sidelines, &is_alive, topic, *index, partition);
-                decision.records.extend(change);
-            }
-        }
+        review(image, sessions, sidelines, now, decision);
     }
 
     Some(Verdict {
         deposed,
         metadata_offset: image.next_offset().get() - 1,
-        ..sidelines.verdict()
+        ..sidelines.verdict(NodeId(broker))
     })
+}
+
+/// Changes the partitions that have sick replicas. Where that needs another leader, the present one
+/// is asked first: only it knows what it has acknowledged without its followers.
+fn review(
+    image: &Image,
+    sessions: &Sessions,
+    sidelines: &mut Sidelines,
+    now: Instant,
+    decision: &mut Decision,
+) {
+    let is_alive = |id: NodeId| {
+        let broker = image.broker(id).filter(|broker| broker.is_active());
+        broker.is_some_and(|broker| sessions.may_be_alive(id, broker.epoch, now))
+    };
+
+    let mut wanted = Vec::new();
+    for topic in image.topics() {
+        for (&index, partition) in &topic.partitions {
+            let change = without_sidelined(image, sidelines, &is_alive, topic, index, partition);
+            let (Some(record), Some(leader)) = (change, partition.leader) else {
+                continue;
+            };
+
+            let is_handover = ![NO_LEADER_CHANGE, leader.get()].contains(&record.leader);
+            if is_handover {
+                let claim = LeaderClaim {
+                    topic: topic.id.0,
+                    partition: index.get(),
+                    epoch: partition.leader_epoch.get(),
+                };
+                // The request also stands if it is met now. The image does not show that yet, so the
+                // leader would hear only of a withdrawal, and acknowledge records again.
+                wanted.push((leader, claim));
+                if !sidelines.is_ready(leader, claim) {
+                    continue;
+                }
+            }
+
+            sometimes!("a sick follower left its ISR", !is_handover);
+            sometimes!("a sick leader handed over", is_handover);
+            decision
+                .records
+                .push(MetadataRecord::PartitionChange(record));
+        }
+    }
+    sidelines.ask_for(wanted, now);
 }
 
 /// The change that removes the sickest members of an ISR, if enough better ones remain.
@@ -76,9 +115,15 @@ fn without_sidelined(
     topic: &Topic,
     index: PartitionIndex,
     partition: &Partition,
-) -> Option<MetadataRecord> {
+) -> Option<PartitionChangeRecord> {
     let leader = partition.leader?;
-    let fitness_of = |replica: &NodeId| fitness(sidelines.current(), partition, *replica);
+    let sick = sidelines.current();
+    let fitness_of = |&replica: &NodeId| {
+        if is_cut_off(sick, replica) && !has_working_link(sidelines, partition, leader, replica) {
+            return Fitness::Stopped;
+        }
+        fitness(sick, partition, replica)
+    };
     let worst = partition.isr.iter().map(fitness_of).min()?;
     if worst == Fitness::Healthy {
         return None;
@@ -92,10 +137,6 @@ fn without_sidelined(
     let can_serve = |replica| is_alive(replica) && online_directory(image, partition, replica);
     let serving = isr.iter().filter(|replica| can_serve(**replica)).count();
     let is_leader_sick = !isr.contains(&leader);
-    if is_leader_sick && sidelines.spares(leader, topic.id, index) {
-        return None;
-    }
-
     let needed = worst
         .others_needed()
         .max(sidelines.replicas_needed(image, name));
@@ -103,32 +144,25 @@ fn without_sidelined(
 
     // A leader that the ISR needs stays in it, and only hands over. For a stopped one, that helps if
     // a replica outside the ISR can take its place: that replica needs a leader to catch up with.
-    let can_lead = |replica: NodeId| can_serve(replica) && fitness_of(&replica) > worst;
-    let better = partition.replicas.iter().filter(|id| can_lead(**id));
+    let is_better = |replica: NodeId| can_serve(replica) && fitness_of(&replica) > worst;
+    let better = partition.replicas.iter().filter(|id| is_better(**id));
     let would_help = worst == Fitness::Weak || better.count() >= needed;
 
-    // A leader that is cut off may have removed its followers before it was found sick. They cannot
-    // return by catching up with it, so an eligible one takes over, as if the leader were fenced.
-    // Records that it has acknowledged alone could be hours of writes, so it keeps such a partition.
-    let claim = sidelines.claim(leader, topic.id, index);
-    let has_no_lone_records = claim
-        .is_some_and(|claim| claim.is_replicated && claim.epoch == partition.leader_epoch.get());
+    // A stopped leader may have been alone in its ISR before it was found sick. The others may never
+    // catch up with it, so an eligible one takes over, as if the leader were fenced.
+    let can_lead = |id: NodeId| is_better(id) && (id == leader || !is_cut_off(sick, id));
     let remember_eligible = image.feature(ELIGIBLE_LEADER_REPLICAS) > 0;
     let is_successor = |id: &NodeId| can_lead(*id) && !partition.unconfirmed().contains(id);
     let elects_eligible = remember_eligible
         && partition.isr == [leader]
         && partition.elr.iter().any(is_successor)
-        && sidelines.is_cut_off(leader)
-        && has_no_lone_records;
+        && worst == Fitness::Stopped;
 
-    let can_hand_over = is_leader_sick && (serving > 0 || elects_eligible) && would_help;
-    if is_needed && !can_hand_over {
+    let has_leader = elects_eligible || isr.iter().any(|replica| can_lead(*replica));
+    if !has_leader || (is_needed && !(is_leader_sick && would_help)) {
         sometimes!("a sick replica stayed in an ISR that needs it");
         return None;
     }
-
-    sometimes!("a sick follower left its ISR", !is_leader_sick);
-    sometimes!("a sick leader handed over", is_leader_sick);
 
     let change = Change {
         topic: topic.id,
@@ -153,5 +187,22 @@ fn without_sidelined(
         record.leader != NodeId::NONE.get(),
         "a healthy replica leads: {record:?}"
     );
-    Some(MetadataRecord::PartitionChange(record))
+    Some(record)
+}
+
+/// Whether `replica` still takes part in replication, as far as links go. A follower must get records
+/// from the `leader`. The leader must get them to some replica that could succeed it.
+fn has_working_link(
+    sidelines: &Sidelines,
+    partition: &Partition,
+    leader: NodeId,
+    replica: NodeId,
+) -> bool {
+    let gets_records = |follower: &NodeId| !sidelines.is_link_broken(*follower, leader);
+    if replica != leader {
+        return gets_records(&replica);
+    }
+
+    let complete = partition.isr.iter().chain(&partition.elr);
+    complete.filter(|id| **id != leader).any(gets_records)
 }
