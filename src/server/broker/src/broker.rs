@@ -37,6 +37,7 @@ use crate::metrics::{BrokerMetrics, Turns};
 use crate::mirror_status::MirrorStatus;
 use crate::partition::PartitionServices;
 use crate::partition::counters::PartitionCounters;
+use crate::partition::holds::Holds;
 use crate::partition::producer_memory::ProducerMemory;
 use crate::partition::report_queue::ReportQueue;
 use crate::partition::settings::BrokerSettings;
@@ -56,7 +57,6 @@ use crate::replication_throttles::Throttles;
 use crate::schema_validation::SchemaValidation;
 use crate::share::{DeadLetterWriter, ShareServices, Shares, inherited_letters};
 use crate::sickness::SicknessWatch;
-use crate::sickness::handovers::Handovers;
 use crate::snapshot::{Hosted, Snapshot};
 use crate::telemetry::Telemetry;
 use crate::tier::own_topics::METADATA_WRITER;
@@ -208,7 +208,7 @@ impl Broker {
             cache_memory: Default::default(),
             producer_memory: ProducerMemory::new(runtime, config.server.producer_entries_max),
             counters: Arc::new(PartitionCounters::new(runtime)),
-            handovers: Arc::new(Handovers::new(runtime)),
+            holds: Arc::new(Holds::new(runtime)),
         };
 
         let reports = Arc::new(DirectoryReports {
@@ -226,7 +226,7 @@ impl Broker {
             &directories,
             &metadata,
             &recorder,
-            &services.handovers,
+            &services.holds,
         ));
         let lifecycle = Lifecycle {
             runtime: runtime.clone(),

@@ -28,7 +28,7 @@ impl Partition {
         let is_lone = wait.acks == Acks::Leader
             && answer == Acknowledgement::Done(ErrorCode::None)
             && replica.high_watermark().offset() < wait.required.offset();
-        if is_lone && self.services.handovers.holds(self.id) {
+        if is_lone && self.services.holds.contains(self.id) {
             sometimes!("a produce with acks=1 waited for a handover");
             return Acknowledgement::Wait;
         }

@@ -15,6 +15,7 @@ pub(crate) mod fetcher_link;
 mod first_sequence;
 pub(crate) mod flush;
 pub(crate) mod follower_cache;
+pub(crate) mod holds;
 pub(crate) mod metadata_changes;
 mod place;
 pub(crate) mod producer_memory;
@@ -50,7 +51,6 @@ use crate::fetch::purgatory::Purgatory;
 use crate::fetch::waiters::{Kind, Waiters};
 use crate::log_directories::log_directory::LogDirectory;
 use crate::replication_throttles::{Throttled, Throttles};
-use crate::sickness::handovers::Handovers;
 use awaited_markers::AwaitedMarkers;
 use condition::{Completeness, Repair};
 use copying::CopyRules;
@@ -58,6 +58,7 @@ use counters::PartitionCounters;
 use fetcher_link::FetcherLink;
 use flush::FlushState;
 use follower_cache::{CacheMemory, FollowerCache};
+use holds::Holds;
 use metadata_changes::{MetadataChange, PendingChange};
 use place::Place;
 use producer_memory::{HeldProducers, ProducerMemory};
@@ -121,7 +122,7 @@ pub(crate) struct PartitionServices {
     pub(crate) cache_memory: CacheMemory,
     pub(crate) producer_memory: Arc<ProducerMemory>,
     pub(crate) counters: Arc<PartitionCounters>,
-    pub(crate) handovers: Arc<Handovers>,
+    pub(crate) holds: Arc<Holds>,
 }
 
 /// The parts of a partition that can be used while its writer is locked.

@@ -91,11 +91,11 @@ mod tests {
     use crate::partition::append::Appended;
     use crate::partition::counters::PartitionCounters;
     use crate::partition::flush::FlushLimits;
+    use crate::partition::holds::Holds;
     use crate::partition::producer_memory::ProducerMemory;
     use crate::partition::report_queue::ReportQueue;
     use crate::partition::settings::PartitionSettings;
     use crate::replication_throttles::{Throttled, Throttles};
-    use crate::sickness::handovers::Handovers;
 
     const NODE: NodeId = NodeId(1);
     const FOLLOWER: NodeId = NodeId(2);
@@ -110,7 +110,7 @@ mod tests {
             cache_memory: Default::default(),
             producer_memory: ProducerMemory::new(runtime, 100),
             counters: Arc::new(PartitionCounters::new(runtime)),
-            handovers: Arc::new(Handovers::new(runtime)),
+            holds: Arc::new(Holds::new(runtime)),
         }
     }
 

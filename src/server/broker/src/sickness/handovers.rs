@@ -5,32 +5,27 @@
 //! 2. It *holds* the partition: a produce with `acks=1` waits for the followers too.
 //! 3. Once the followers also have what it has acknowledged in between, it says that it is ready.
 //!    From then on it may be replaced at any time, so only the controller can end the hold.
-//!
-//! Holds are kept for the whole broker, since a hung disk may open a log only after its handover.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use milena_metadata::{Handover, LeaderClaim, Verdict};
-use milena_metrics::Gauge;
 use milena_probe::sometimes;
 use milena_runtime::{Runtime, Shared};
 use milena_types::{Instant, LeaderEpoch, Offset, TopicIdPartition};
 
 use crate::partition::Partition;
+use crate::partition::holds::Holds;
 use crate::snapshot::{Hosted, Snapshot};
 
 /// For how long producers with `acks=1` wait for a handover that does not get ready.
 const HOLD_MAX: Duration = Duration::from_secs(2);
 
 /// The handovers that the controller has asked this broker for.
-pub(crate) struct Handovers {
+pub(super) struct Handovers {
     attempts: Shared<BTreeMap<TopicIdPartition, Attempt>>,
-    /// Partitions lock this while their state is locked.
-    held: Shared<BTreeSet<TopicIdPartition>>,
-    /// The size of `held`, which spares each produce of a healthy broker that lock.
-    held_count: Gauge,
+    holds: Arc<Holds>,
 }
 
 struct Attempt {
@@ -42,17 +37,11 @@ struct Attempt {
 }
 
 impl Handovers {
-    pub(crate) fn new(runtime: &Runtime) -> Handovers {
+    pub(super) fn new(runtime: &Runtime, holds: &Arc<Holds>) -> Handovers {
         Handovers {
             attempts: runtime.shared(BTreeMap::new()),
-            held: runtime.shared(BTreeSet::new()),
-            held_count: Gauge::default(),
+            holds: holds.clone(),
         }
-    }
-
-    /// Whether the partition acknowledges only committed records.
-    pub(crate) fn holds(&self, id: TopicIdPartition) -> bool {
-        self.held_count.get() > 0 && self.held.with_now(|held| held.contains(&id))
     }
 
     /// Begins the handovers that `verdict` asks for, and ends those that it has withdrawn. One that
@@ -116,7 +105,7 @@ impl Handovers {
 
         if attempt.held_since.is_none() && is_committed(attempt.awaited) {
             // The hold comes first, or a record could be acknowledged behind the end that is read.
-            self.change_held(|held| held.insert(id));
+            self.holds.set(id, true);
             attempt.held_since = Some(now);
             attempt.awaited = lone_end(snapshot, id);
         }
@@ -146,19 +135,10 @@ impl Handovers {
     }
 
     fn release(&self, snapshot: &Snapshot, id: TopicIdPartition) {
-        if self.change_held(|held| held.remove(&id))
-            && let Some(partition) = online(snapshot, id)
-        {
+        self.holds.set(id, false);
+        if let Some(partition) = online(snapshot, id) {
             partition.review_produces();
         }
-    }
-
-    fn change_held(&self, change: impl FnOnce(&mut BTreeSet<TopicIdPartition>) -> bool) -> bool {
-        self.held.with_now(|held| {
-            let has_changed = change(held);
-            self.held_count.set(held.len() as i64);
-            has_changed
-        })
     }
 }
 

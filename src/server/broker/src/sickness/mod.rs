@@ -3,7 +3,7 @@
 //! probes wait for a disk or a peer.
 
 mod disk_watch;
-pub(crate) mod handovers;
+mod handovers;
 pub(crate) mod peer_probes;
 mod progress;
 
@@ -22,6 +22,7 @@ use milena_types::{Instant, LeaderEpoch, NodeId, Uuid};
 use crate::broker_config::BrokerConfig;
 use crate::log_directories::LogDirectories;
 use crate::metadata_view::MetadataView;
+use crate::partition::holds::Holds;
 use crate::recorder::Recorder;
 use crate::registration::Registration;
 use crate::snapshot::Hosted;
@@ -61,7 +62,7 @@ pub(crate) struct SicknessWatch {
     pub(crate) peers: PeerProbes,
     /// `min.insync.replicas` in the settings that this broker started with.
     min_insync_replicas: usize,
-    handovers: Arc<Handovers>,
+    handovers: Handovers,
     /// What the history was last told about this broker.
     recorded: Shared<Option<String>>,
     /// A metadata offset of the controller, and when this broker heard of it.
@@ -77,7 +78,7 @@ impl SicknessWatch {
         directories: &LogDirectories,
         metadata: &MetadataView,
         recorder: &Recorder,
-        handovers: &Arc<Handovers>,
+        holds: &Arc<Holds>,
     ) -> SicknessWatch {
         let sick_time = config.server.replication.sick_time;
         let mut disks = Vec::new();
@@ -104,7 +105,7 @@ impl SicknessWatch {
                 .min_insync_replicas
                 .try_into()
                 .unwrap_or(1),
-            handovers: handovers.clone(),
+            handovers: Handovers::new(runtime, holds),
             recorded: runtime.shared(None),
             awaited: runtime.shared(None),
             outdated_answers: runtime.shared(BTreeMap::new()),
