@@ -18,7 +18,7 @@ use super::wait::{POLL_INTERVAL, in_time, last_client};
 use crate::fault::process::sickness;
 use crate::oracle::direct::SICK_MINORITY;
 use crate::oracle::progress::core::must_take_records;
-use crate::plan::{CONTROLLER_PORT, PORT, Plan, PlanPartition};
+use crate::plan::{CONTROLLER_PORT, Fault, Mode, PORT, Plan, PlanPartition};
 use crate::workload::RunContext;
 use crate::workload::transaction::named;
 
@@ -115,7 +115,7 @@ pub(super) async fn must_serve(
     core: &BTreeSet<usize>,
     tp: PlanPartition,
 ) -> bool {
-    if context.cluster.awaits_comparison(tp).await {
+    if context.cluster.awaits_comparison(tp).await || keeps_lone_records(context, plan, tp) {
         return false;
     }
 
@@ -132,6 +132,31 @@ pub(super) async fn must_serve(
         let min_isr = usize::from(plan.min_insync_replicas()).min(replica_nodes.len());
         must_take_records(core, &replica_nodes, min_isr)
     })
+}
+
+/// Whether the leader of `tp` reaches no follower, and has uncommitted records in a topic whose
+/// producers do not wait for followers. It must then stay, as Kafka's would. A sick disk is no such
+/// reason: followers still get what that leader has acknowledged.
+fn keeps_lone_records(context: &RunContext, plan: &Plan, tp: PlanPartition) -> bool {
+    let is_lone = |mode| matches!(mode, Mode::Leader | Mode::NoAcks);
+    let mut producers = plan.producers.iter();
+    let has_lone_writer = producers.any(|writer| writer.topic == tp.topic && is_lone(writer.mode));
+
+    let Some(leader) = context.cluster.leading_member(tp) else {
+        return false;
+    };
+    let is_of_leader = |fault: &Fault| i32::from(fault.node()) + 1 == leader.node_id().get();
+    let mut faults = plan.faults.iter();
+    let is_cut_off = faults.any(|fault| sickness::stops_replication(fault) && is_of_leader(fault));
+    let has_uncommitted = leader.broker().is_some_and(|broker| {
+        let snapshot = broker.snapshot_now();
+        let found = snapshot.by_name(&tp.topic_name(), tp.index().get());
+        found.is_ok_and(|(partition, _)| {
+            let standing = partition.standing();
+            standing.high_watermark.offset() < standing.log_end.offset()
+        })
+    });
+    has_lone_writer && is_cut_off && has_uncommitted
 }
 
 /// Requires that coordinators work if all their partitions must. `served` has the partitions of

@@ -9,7 +9,7 @@ use milena_world::{DiskProfile, Stream};
 use crate::cluster::Cluster;
 use crate::fault::impact::Impact;
 use crate::fault::{Kind, Target, kind};
-use crate::plan::typed::{arguments, words};
+use crate::plan::typed::{Arguments, arguments, words};
 use crate::plan::{DataLoss, Fault};
 
 /// Its name in plans.
@@ -52,6 +52,12 @@ arguments! {
 pub fn draw(at_us: u64, random: &mut Stream) -> Fault {
     let how = Sickness::ALL[random.below(Sickness::ALL.len() as u64) as usize];
     Fault::new(at_us, NAME, Sick { how }.into())
+}
+
+/// Whether `fault` is a sickness in which no follower gets records from the node.
+pub fn stops_replication(fault: &Fault) -> bool {
+    let is_stopped = |sick: Sick| matches!(sick.how, Sickness::Blocked | Sickness::Unreachable);
+    fault.kind == NAME && Sick::read(&fault.args).is_ok_and(is_stopped)
 }
 
 async fn fall_sick(cluster: Cluster, args: Sick) {
