@@ -26,6 +26,6 @@ pub mod shrink;
 
 pub use milena_sim_app as app;
 pub use milena_sim_checks::{draw, oracle, run, workload};
-pub use milena_sim_cluster::{cluster, facts, fault, logs, observation, plan, view};
+pub use milena_sim_cluster::{cluster, excuses, facts, fault, logs, observation, plan, view};
 #[cfg(feature = "command-line")]
 pub use milena_sim_serve as serve;

@@ -12,7 +12,7 @@ mod settings;
 pub mod workload;
 
 use milena_sim_cluster::catalog::Catalog;
-use milena_sim_cluster::{cluster, facts, fault, logs, observation, plan, probes};
+use milena_sim_cluster::{cluster, excuses, facts, fault, logs, observation, plan, probes};
 
 inventory::submit! {
     Catalog {

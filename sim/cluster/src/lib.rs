@@ -4,7 +4,7 @@
 //! Each module uses only those that come before it here:
 //!
 //! 1. [`plan`] is a run as a value, and [`observation`] is what happened in it. [`facts`] give
-//!    the events of a run their types.
+//!    the events of a run their types, and [`excuses`] say what its faults allow.
 //! 2. [`cluster`] keeps the nodes of a plan running, and [`fault`] harms them.
 //! 3. [`plan_file`] reads a plan from a text, with the operations of the [`catalog`].
 //! 4. [`shrink`] reduces a plan that fails, and [`view`] shows a run.
@@ -12,6 +12,7 @@
 pub mod catalog;
 pub mod client;
 pub mod cluster;
+pub mod excuses;
 pub mod facts;
 pub mod fault;
 pub mod fingerprint;

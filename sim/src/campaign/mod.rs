@@ -9,7 +9,7 @@ mod report;
 #[cfg(feature = "command-line")]
 mod search;
 mod settings;
-mod sums;
+pub(crate) mod sums;
 mod tally;
 mod verdict;
 mod worker;

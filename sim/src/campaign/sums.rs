@@ -6,6 +6,15 @@ use crate::fault::FAMILIES;
 use crate::plan::Machine;
 use crate::run::Outcome;
 
+/// The records that brokers have acknowledged to any client.
+pub(crate) const ACKNOWLEDGED: &str = "records acknowledged to all clients";
+/// Those that the checks have judged at that moment.
+pub(crate) const JUDGED_AT_FIRST: &str = "records judged when acknowledged";
+/// Those that they have judged until the end of their run.
+pub(crate) const JUDGED: &str = "records judged to the end";
+/// What the sums of the others begin with. The reason follows.
+pub(crate) const UNJUDGED: &str = "records not judged: ";
+
 /// The sums of one run by name.
 pub(super) fn sums(outcome: &Outcome) -> BTreeMap<String, u64> {
     let result = &outcome.result;
@@ -17,6 +26,11 @@ pub(super) fn sums(outcome: &Outcome) -> BTreeMap<String, u64> {
     let sums: &[(&str, u64)] = &[
         ("records sent", counts.sent),
         ("records acknowledged", counts.acknowledged),
+        (ACKNOWLEDGED, counts.of_all_clients.all),
+        (JUDGED_AT_FIRST, counts.of_all_clients.judged_at_first),
+        (JUDGED, counts.of_all_clients.judged()),
+        ("partitions that the model has forgotten", counts.forgotten),
+        ("losses that the model has followed", counts.rewinds),
         ("records failed", counts.failed),
         ("records read", counts.read),
         ("fetches answered", counts.fetches),
@@ -85,6 +99,9 @@ pub(super) fn sums(outcome: &Outcome) -> BTreeMap<String, u64> {
         .iter()
         .map(|(name, count)| ((*name).to_owned(), *count))
         .collect();
+    for (reason, count) in &counts.of_all_clients.unjudged {
+        all.insert(format!("{UNJUDGED}{}", reason.name()), *count);
+    }
     for (what, count) in &counts.did {
         all.insert(format!("did: {what}"), *count);
     }

@@ -1,15 +1,13 @@
-//! What the seeds of a campaign have done and checked, in five lines.
+//! What the seeds of a campaign have done and checked.
 
 use crate::campaign::Tally;
+use crate::campaign::sums::{ACKNOWLEDGED, JUDGED, JUDGED_AT_FIRST, UNJUDGED};
 
 /// The title of each line, and its counts: their names in the tally, and in the line.
 const LINES: [(&str, &[(&str, &str)]); 4] = [
     (
         "records:",
-        &[
-            ("records acknowledged", "acknowledged"),
-            ("records read", "read"),
-        ],
+        &[(ACKNOWLEDGED, "acknowledged"), ("records read", "read")],
     ),
     (
         "faults:",
@@ -58,4 +56,58 @@ pub(super) fn print(tally: &Tally) {
         rules.len(),
         super::program()
     );
+
+    if let Some(line) = judged(tally) {
+        say!("judged:       {line}");
+    }
+}
+
+/// The share of the acknowledged records that the checks have judged, and why not the others.
+fn judged(tally: &Tally) -> Option<String> {
+    let (all, _) = tally.get(ACKNOWLEDGED);
+
+    // This rounds down, so that 100 % means all.
+    let percent = |sum| {
+        let permille = (tally.get(sum).0 * 1_000).checked_div(all)?;
+        Some(format!("{}.{} %", permille / 10, permille % 10))
+    };
+    let mut line = format!(
+        "{} of these records to the end of their run, {} when acknowledged",
+        percent(JUDGED)?,
+        percent(JUDGED_AT_FIRST)?
+    );
+
+    for (name, sum, _) in tally.iter() {
+        if let Some(reason) = name.strip_prefix(UNJUDGED) {
+            line.push_str(&format!("\n              not {sum} {reason}"));
+        }
+    }
+    Some(line)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::campaign::Report;
+
+    #[test]
+    fn the_summary_says_what_was_not_judged() {
+        let mut tally = Tally::default();
+        assert_eq!(judged(&tally), None);
+
+        let sums = [
+            (ACKNOWLEDGED, 3_000),
+            (JUDGED_AT_FIRST, 2_999),
+            (JUDGED, 2_900),
+            ("records not judged: beyond the promises", 100),
+        ];
+        tally.take_in(&Report {
+            sums: sums.map(|(name, sum)| (name.to_owned(), sum)).into(),
+            ..Report::default()
+        });
+        insta::assert_snapshot!(judged(&tally).unwrap(), @r"
+        96.6 % of these records to the end of their run, 99.9 % when acknowledged
+                      not 100 beyond the promises
+        ");
+    }
 }

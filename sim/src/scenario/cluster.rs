@@ -79,6 +79,7 @@ impl ScenarioCluster {
         let nodes = Cluster::scripted(world, &plan, premises::hosts(commands));
         let judge = Judge::new(world, &plan, None, &Arc::default());
         judge.suspend(premises::LEFT_TO_AUTHOR);
+        nodes.excuses.assume(plan.damage());
         for topic in commands.iter().filter_map(premises::endangered_topic) {
             judge.allow_loss(topic);
         }

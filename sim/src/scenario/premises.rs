@@ -11,6 +11,7 @@ pub(super) const NODES_MAX: usize = 9;
 /// The rules that expect correct clients and settings. In a scenario, a refused request and the end
 /// of a node are outputs, which its author judges.
 pub(super) const LEFT_TO_AUTHOR: &[&str] = &[
+    "bad-news",
     "cause-admin",
     "cause-denial",
     "cause-group",

@@ -6,6 +6,7 @@ use std::io;
 use crate::fact::WorldFact;
 use crate::port::Port;
 use crate::state::State;
+use crate::strike::Effect;
 
 /// The process has no descriptor left.
 pub(crate) const EMFILE: i32 = 24;
@@ -25,6 +26,7 @@ impl State {
         }
 
         node.stats.descriptors_denied += 1;
+        self.strike(port.node, Effect::NoDescriptor);
         self.note(port.node, "no-descriptor", &[limit as u64], || {
             format!("the limit is {limit}")
         });

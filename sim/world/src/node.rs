@@ -22,6 +22,7 @@ use crate::state::machine::{NodeState, Start};
 use crate::state::network::NodeFaults;
 use crate::state::slot::Slot;
 use crate::state::threads::{Cause, Thread};
+use crate::strike::Effect;
 use crate::task;
 use crate::trace::digest;
 use crate::world::World;
@@ -268,6 +269,7 @@ impl Node {
         state.note(self.index, "kill", &[], String::new);
         state.describe(|| WorldFact::Killed);
         state.nodes[self.index].stats.kills += 1;
+        state.strike(self.index, Effect::Crashed);
         let tasks = state.process_dies(self.index);
         let woken = state.network_process_died(self.index);
         drop(state);
@@ -286,6 +288,7 @@ impl Node {
         state.note(self.index, "power-loss", &[], String::new);
         state.describe(|| WorldFact::PowerLost);
         state.nodes[self.index].stats.power_losses += 1;
+        state.strike(self.index, Effect::Crashed);
         let tasks = state.process_dies(self.index);
         state.nodes[self.index].powered = false;
         state.crash_disks(self.index);
@@ -447,6 +450,7 @@ impl Node {
     pub fn set_drift(&self, ppm: i64) {
         let mut state = self.world.lock();
         state.nodes[self.index].clocks.set_drift(now_ns(), ppm);
+        state.strike(self.index, Effect::Drifted(ppm));
         state.nodes[self.index].stats.clock_faults += 1;
         state.note(self.index, "drift", &[ppm as u64], || format!("{ppm} ppm"));
     }
@@ -454,6 +458,8 @@ impl Node {
     /// Moves the wall clock by `by_ms` milliseconds. This also sets a machine's initial offset.
     pub fn jump_wall(&self, by_ms: i64) {
         let mut state = self.world.lock();
+        let from_ms = state.nodes[self.index].clocks.wall_ms(now_ns());
+        state.strike(self.index, Effect::JumpedFrom(from_ms));
         state.nodes[self.index].clocks.jump_wall(by_ms);
         state.nodes[self.index].stats.clock_faults += 1;
         state.note(self.index, "wall-jump", &[by_ms as u64], || {

@@ -117,19 +117,9 @@ pub(crate) fn batch(base: i64, producer: u16, sequence: i32, count: i32) -> LogB
     }
 }
 
-/// [`plan`] with three nodes. If one of them is paused, another may become leader while it goes on.
-pub(crate) fn cluster_plan(is_paused: bool) -> Plan {
-    let pause = "fault at_us=1 kind=pause us=5 node=1";
-    let text = format!(
-        "milena-plan form=2\nworld seed=0 nodes=3\n{}",
-        if is_paused { pause } else { "" }
-    );
-    let several: Plan = text.parse().expect("it is a plan");
-    Plan {
-        nodes: several.nodes,
-        faults: several.faults,
-        ..plan()
-    }
+/// [`plan`] with three nodes.
+pub(crate) fn cluster_plan() -> Plan {
+    Plan { nodes: 3, ..plan() }
 }
 
 /// The oracles that a history breaks, each once.

@@ -7,17 +7,26 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use milena_broker::{CoordinatorStep, Leadership, LogDelay};
-use milena_types::{Offset, TopicIdPartition, TopicPartition};
+use milena_log::{Log, LogStep};
+use milena_types::{Offset, PartitionIndex, TopicIdPartition, TopicPartition};
+use milena_wire::messages::elect_leaders_request::ElectLeadersRequest;
+use milena_wire::messages::produce_request::ProduceRequest;
+use milena_wire::metadata_record::MetadataRecord;
 use milena_world::{Node, World};
 
+use super::cause::logs::batches;
+use super::coverage::{Acknowledged, Coverage, Unjudged};
 use super::model::{Kafka, Verdicts};
-use super::state::written::Written;
+use super::state::replay::records_in;
+use super::state::written::{Written, batches_in};
 use super::state::{AUDIT, Audit};
 use super::storage::acknowledged_lost;
+use super::topic::settings_asked;
 use super::{ORACLES, Oracle, Rule};
 use crate::cluster::{Cluster, CoordinatorAudit};
+use crate::excuses::{Circumstance, CurrentExcuses, Excuses, METADATA_LOG, log_in};
 use crate::facts::note_observation;
-use crate::observation::{Observation, Observer, OfCompanion, OfMetadata, Rot, Stall};
+use crate::observation::{Observation, Observer, OfCompanion, OfMetadata, Reply, Rot, Stall};
 use crate::plan::{Damage, Plan};
 
 /// Counts of observations.
@@ -27,6 +36,12 @@ pub struct Counts {
     pub sent: u64,
     /// Records acknowledged.
     pub acknowledged: u64,
+    /// Records acknowledged to all clients, and how many of them were judged.
+    pub of_all_clients: Acknowledged,
+    /// Partitions that the model has stopped following.
+    pub forgotten: u64,
+    /// Losses of committed records that had an excuse, and after which the model has gone on.
+    pub rewinds: u64,
     /// Records that failed.
     pub failed: u64,
     /// Records read.
@@ -72,7 +87,7 @@ pub struct Judge {
     counts: Arc<Mutex<Counts>>,
 }
 
-/// Rules that do not hold for the files and replies of a corrupted replica. The other replicas
+/// Rules that do not hold for a log once one of its replicas is corrupted. The other replicas
 /// repair it, and all other rules hold.
 const OF_ONE_REPLICA: [&str; 7] = [
     "clean-stop",
@@ -85,6 +100,10 @@ const OF_ONE_REPLICA: [&str; 7] = [
     "fsync-before-ack",
 ];
 
+/// The type of an election in ElectLeaders, and the state of a leader after it (KIP-704).
+const UNCLEAN_ELECTION: i8 = 1;
+const RECOVERING: i8 = 1;
+
 /// A log whose opening, creation or deletion a `buggify!` site holds up.
 pub(crate) struct DelayedLog {
     pub name: TopicPartition,
@@ -96,12 +115,18 @@ pub(crate) struct DelayedLog {
 struct State {
     oracles: Vec<(Rule, Box<dyn Oracle>)>,
     model: Kafka,
-    /// The ids of the rules that hold in this run, and that nobody has suspended.
+    /// The ids of the rules that nobody has suspended.
     in_force: BTreeSet<&'static str>,
     /// The indexes of the oracles that take audits.
     auditors: Vec<usize>,
-    /// The topics that may lose acknowledged records.
-    lossy_topics: BTreeSet<u16>,
+    /// Those of the cluster, once it is audited.
+    current_excuses: Option<CurrentExcuses>,
+    /// The excuses that the oracles have been given, and the damage that they show.
+    excuses: Arc<Excuses>,
+    damage: Damage,
+    coverage: Coverage,
+    /// How many forgotten partitions are counted.
+    forgotten: usize,
     /// The logs that `buggify!` sites have held up since they were last taken.
     delayed_logs: Vec<DelayedLog>,
     only: Option<String>,
@@ -116,25 +141,20 @@ impl Judge {
         only: Option<&str>,
         counts: &Arc<Mutex<Counts>>,
     ) -> Judge {
-        let damage = plan.damage();
-        let repairs_corruption = plan.repairs_corruption();
-        let mut oracles = Vec::new();
-        for oracle in ORACLES {
-            let is_suspended = repairs_corruption && OF_ONE_REPLICA.contains(&oracle.rule.id);
-            if oracle.rule.holds_in(damage) && !is_suspended {
-                oracles.push((oracle.rule, (oracle.watch)(plan)));
-            }
-        }
+        let watched = ORACLES.iter().map(|one| (one.rule, (one.watch)(plan)));
+        let oracles = Vec::from_iter(watched);
 
-        let topics = 0..plan.topics.len() as u16;
-        let lossy_topics = topics.filter(|topic| plan.may_lose_records(*topic));
         let takes_audits = |index: &usize| oracles[*index].0.observes.contains(&AUDIT);
         let state = State {
             auditors: (0..oracles.len()).filter(takes_audits).collect(),
             model: Kafka::new(plan),
             in_force: oracles.iter().map(|(rule, _)| rule.id).collect(),
             oracles,
-            lossy_topics: lossy_topics.collect(),
+            current_excuses: None,
+            excuses: Arc::new(Excuses::none(plan)),
+            damage: Damage::Tolerated,
+            coverage: Coverage::default(),
+            forgotten: 0,
             delayed_logs: Vec::new(),
             only: only.map(str::to_owned),
             tick: 0,
@@ -211,7 +231,10 @@ impl Judge {
         // A copy has the topic ids of its source, and other leader epochs.
         if may_hold_copies {
             self.with(|state| state.model.ignore_logs());
+            // The cluster itself creates and configures the topics of a copy.
+            self.suspend(&[settings_asked::RULE.id]);
         }
+        self.with(|state| state.current_excuses = Some(cluster.excuses.clone()));
 
         self.world.add_auditor(
             &cluster.node_machines(),
@@ -249,7 +272,11 @@ impl Judge {
     /// Takes the result of a [direct](super::direct) check.
     pub(crate) fn check(&self, rule: &Rule, result: Result<(), String>) {
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
-        let broken = self.with(|state| counts.count_check(rule, result, state.only.as_deref()));
+        let broken = self.with(|state| {
+            state.update_excuses(&mut counts);
+            let holds = rule.holds_in(state.damage);
+            holds.then(|| counts.count_check(rule, result, state.only.as_deref()))?
+        });
         drop(counts);
         if let Some((rule, message)) = broken {
             self.world.fail(rule.id, message);
@@ -285,6 +312,11 @@ impl Observer for Judge {
     fn observe(&self, node: &Node, seen: &Observation) {
         Judge::observe(self, node, seen);
     }
+
+    fn count_records(&self, node: &Node, reply: &Reply) {
+        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        self.with(|state| state.count_records(node, reply, &mut counts));
+    }
 }
 
 impl State {
@@ -297,12 +329,22 @@ impl State {
             });
         }
 
+        self.note_unclean_elections(audit);
+        self.update_excuses(counts);
+
         let mut verdicts = Verdicts::default();
         self.model.audit(audit, time, &mut verdicts);
+        self.review_coverage(counts);
         let mut broken = self.count(verdicts, counts);
 
+        let log = audit.state.downcast_ref::<Log>();
+        let is_corrupted =
+            log.is_some_and(|log| self.excuses.is_repairing(Some(log_in(log.dir()))));
         for index in &self.auditors {
             let (rule, oracle) = &mut self.oracles[*index];
+            if !rule.holds_in(self.damage) || (is_corrupted && OF_ONE_REPLICA.contains(&rule.id)) {
+                continue;
+            }
             if let Some(result) = oracle.audit(audit) {
                 broken.extend(counts.count_check(rule, result, self.only.as_deref()));
             }
@@ -314,7 +356,7 @@ impl State {
     fn count(&self, verdicts: Verdicts, counts: &mut Counts) -> Vec<(Rule, String)> {
         let mut broken = Vec::new();
         for (rule, result) in verdicts.0 {
-            if self.in_force.contains(rule.id) {
+            if self.in_force.contains(rule.id) && rule.holds_in(self.damage) {
                 broken.extend(counts.count_check(rule, result, self.only.as_deref()));
             }
         }
@@ -328,18 +370,30 @@ impl State {
         counts: &mut Counts,
     ) -> Vec<(Rule, String)> {
         self.tick += 1;
+        if let Observation::Asked(call) = seen
+            && let Some(request) = call.request::<ElectLeadersRequest>()
+            && request.election_type == UNCLEAN_ELECTION
+        {
+            self.note(Circumstance::UncleanElectionAsked);
+        }
+        self.update_excuses(counts);
+
         let mut verdicts = Verdicts::default();
         self.model.observe(node.index(), seen, &mut verdicts);
         let mut broken = self.count(verdicts, counts);
 
-        let may_lose = seen
-            .tp()
-            .is_some_and(|tp| self.lossy_topics.contains(&tp.topic));
+        let may_have_lost = seen.tp().is_some_and(|tp| self.excuses.may_have_lost(tp));
+        let is_corrupted = || self.excuses.is_repairing(log_of(seen).as_deref());
         let kind = seen.kind();
 
         for (rule, oracle) in &mut self.oracles {
-            if !rule.observes.contains(&kind) || (may_lose && !rule.holds_in(Damage::UnsyncedLost))
-            {
+            if !rule.observes.contains(&kind) {
+                continue;
+            }
+            let is_excused = !rule.holds_in(self.damage)
+                || (may_have_lost && !rule.holds_in(Damage::UnsyncedLost))
+                || (OF_ONE_REPLICA.contains(&rule.id) && is_corrupted());
+            if is_excused {
                 continue;
             }
 
@@ -348,6 +402,107 @@ impl State {
         }
 
         broken
+    }
+}
+
+/// The facts, and what follows from them.
+impl State {
+    fn note(&self, circumstance: Circumstance) {
+        if let Some(excuses) = &self.current_excuses {
+            excuses.note(circumstance);
+        }
+    }
+
+    /// Reads the elections as they are appended to the metadata log, before any broker acts on them.
+    fn note_unclean_elections(&self, audit: &Audit) -> Option<()> {
+        let (log, LogStep::Appends(pieces)) = audit.of::<Log, LogStep>()? else {
+            return None;
+        };
+        if log.dir() != METADATA_LOG {
+            return None;
+        }
+
+        let batches = batches_in(pieces).filter(|batch| !batch.header.attributes.is_control());
+        for record in batches.flat_map(|batch| records_in(&batch)) {
+            let decoded = MetadataRecord::decode(record.value.unwrap_or_default());
+            if let Ok(MetadataRecord::PartitionChange(change)) = decoded
+                && change.leader_recovery_state == RECOVERING
+                && let Some(name) = self.model.name_of(TopicIdPartition {
+                    topic_id: change.topic_id,
+                    partition: PartitionIndex(change.partition_id),
+                })
+            {
+                self.note(Circumstance::ElectedUncleanly(name.to_string()));
+            }
+        }
+        Some(())
+    }
+
+    /// Tells all oracles of the facts that are new.
+    fn update_excuses(&mut self, counts: &mut Counts) {
+        let newest = self.current_excuses.as_ref().map(CurrentExcuses::now);
+        let Some(excuses) = newest.filter(|newest| !Arc::ptr_eq(newest, &self.excuses)) else {
+            return;
+        };
+
+        self.model.excuse(&excuses);
+        for (_, oracle) in &mut self.oracles {
+            oracle.excuse(&excuses);
+        }
+        self.damage = excuses.damage();
+        self.excuses = excuses;
+        self.review_coverage(counts);
+    }
+
+    /// Counts what the model has stopped judging.
+    fn review_coverage(&mut self, counts: &mut Counts) {
+        for (id, first) in self.model.take_losses() {
+            counts.rewinds += 1;
+            self.coverage.lose(id, first, &mut counts.of_all_clients);
+        }
+
+        let before = std::mem::replace(&mut self.forgotten, self.model.forgotten());
+        if self.forgotten > before {
+            counts.forgotten += (self.forgotten - before) as u64;
+            let unjudged = |id| self.model.why_unjudged(id);
+            self.coverage.review(unjudged, &mut counts.of_all_clients);
+        }
+    }
+
+    fn count_records(&mut self, node: &Node, reply: &Reply, counts: &mut Counts) -> Option<()> {
+        self.update_excuses(counts);
+        let request = reply.call.request::<ProduceRequest>()?;
+        let response = reply.response::<ProduceRequest>()?;
+
+        for sent in batches(&request) {
+            if let Some(answer) = sent.answer_in(&response).filter(|one| one.error_code == 0)
+                && let Some(id) = self.model.id_of(node.index(), &sent.log)
+            {
+                let header = &sent.header;
+                let origin = (header.producer_id.get(), header.base_sequence.get());
+                let batch = (id, Offset(answer.base_offset), origin);
+                let records = u64::try_from(header.records_count).unwrap_or(0);
+                let is_outdated = self.model.is_outdated(id, node.index());
+                let unjudged = self
+                    .model
+                    .why_unjudged(id)
+                    .or(is_outdated.then_some(Unjudged::Lost));
+                self.coverage
+                    .add(batch, records, unjudged, &mut counts.of_all_clients);
+            }
+        }
+        Some(())
+    }
+}
+
+/// The name of the log that `seen` is about, if it is about one.
+fn log_of(seen: &Observation) -> Option<String> {
+    match seen {
+        // With several nodes, the name of the node comes first.
+        Observation::CleanStop { dir, .. } | Observation::Witness { dir, .. } => {
+            dir.rsplit(':').next().map(|dir| log_in(dir).to_owned())
+        }
+        _ => seen.tp().map(|tp| tp.to_string()),
     }
 }
 

@@ -2,6 +2,7 @@
 //! it hears of the new one, and brokers learn one after the other what the controller decided.
 //! After the cluster has settled, a reply may lack only what changed later.
 
+use crate::excuses::Excuses;
 use crate::observation::Observation;
 use crate::plan::Plan;
 
@@ -14,9 +15,9 @@ pub(super) struct Leaders {
 
 impl Leaders {
     /// For replies of partition leaders.
-    pub(super) fn new(plan: &Plan) -> Leaders {
+    pub(super) fn of_partitions() -> Leaders {
         Leaders {
-            may_differ: plan.may_have_two_leaders(),
+            may_differ: false,
             settled: None,
         }
     }
@@ -27,6 +28,10 @@ impl Leaders {
             may_differ: plan.nodes > 1,
             settled: None,
         }
+    }
+
+    pub(super) fn excuse(&mut self, excuses: &Excuses) {
+        self.may_differ |= excuses.has_had_two_leaders();
     }
 
     pub(super) fn observe(&mut self, seen: &Observation, tick: u64) {

@@ -1,12 +1,13 @@
 //! Oracles: the checks of every run. Clients and audits report observations ([`Observation`]), and
 //! each oracle checks one promise with them. An oracle is one file with its rule, its state and a
 //! test history that breaks the rule. Oracles use nothing but observations, and the states that
-//! components show with `audit!` ([`Audit`]). What a node answers is judged by one model of Kafka
+//! components show with `audit!` ([`Audit`]). What they must allow comes from [`Excuses`]. What a node answers is judged by one model of Kafka
 //! instead, whose rules have no oracles of their own.
 
 pub mod anomaly;
 mod cause;
 mod companion;
+mod coverage;
 pub mod direct;
 mod group;
 #[cfg(test)]
@@ -28,6 +29,7 @@ mod topic;
 mod transaction;
 mod trimmed;
 
+pub use coverage::{Acknowledged, Unjudged};
 pub use judge::{Counts, Judge};
 pub(crate) use model::deliveries::STUCK_RECORD;
 pub use rule::{ALWAYS, Rule, UNLESS_CORRUPTED, UNLESS_DISKS_LOST, WITHIN_PROMISES};
@@ -36,6 +38,9 @@ pub(crate) use state::written::batches_in;
 pub use state::{Audit, Verdict};
 pub(crate) use tier::is_cleaned_up;
 
+use std::sync::Arc;
+
+use crate::excuses::Excuses;
 use crate::observation::Observation;
 use crate::plan::Plan;
 
@@ -46,6 +51,9 @@ pub trait Oracle: Send {
     fn observe(&mut self, _seen: &Observation, _tick: u64) -> Result<(), String> {
         Ok(())
     }
+
+    /// Takes what must be allowed from now on. An oracle never concludes that from the plan.
+    fn excuse(&mut self, _excuses: &Arc<Excuses>) {}
 
     /// Takes the state that a component shows, if its rule lists audits.
     fn audit(&mut self, _audit: &Audit) -> Verdict {
@@ -111,8 +119,10 @@ oracles! {
     progress::counters,
     topic::reborn,
     topic::altered,
+    topic::settings_asked,
     replication::replicas_differ,
     storage::rest_served,
+    storage::bad_news,
     replication::in_sync,
     security::access,
     security::leak,

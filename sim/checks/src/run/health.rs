@@ -37,7 +37,9 @@ pub(super) async fn check_replicas_serve(context: &RunContext, plan: &Plan) -> R
     // operator of a run does that only for some topics.
     let may_be_twice = plan.disks > 1 && plan.faults_of_nodes().any(Fault::needs_restart);
     let destroys_synced_data = |fault: &Fault| fault.data_loss() >= DataLoss::Corruption;
-    if may_be_twice || plan.faults_of_nodes().any(destroys_synced_data) {
+    let excuses = context.cluster.excuses.now();
+    let has_struck = (0..plan.node_count()).any(|node| excuses.may_need_operator(node));
+    if has_struck && (may_be_twice || plan.faults_of_nodes().any(destroys_synced_data)) {
         return Ok(());
     }
 

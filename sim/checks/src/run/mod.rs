@@ -179,6 +179,25 @@ mod tests {
     }
 
     #[test]
+    fn a_run_that_goes_on_names_further_rules_and_keeps_its_verdict() {
+        // The checks of clients do not know of a retention that only the broker has.
+        let text = "milena-plan form=2\nworld seed=1 safety_ms=3000\n\
+                    knobs log.initial.task.delay.ms=0 log.retention.ms=200 \
+                    log.retention.check.interval.ms=100\n\
+                    topic internal.segment.bytes=200\n\
+                    producer records=20 pause_us=50000 value_bytes=300";
+        let plan: Plan = text.parse().unwrap();
+        let ended = execute(plan.clone(), &How::default());
+        let mut went_on = execute_past_failure(plan, &How::default());
+
+        let further = std::mem::take(&mut went_on.result.further_failures);
+        assert_eq!(Vec::from_iter(further.iter().map(rule_of)), ["anomalies"]);
+        assert_eq!(went_on.rule(), Some("acknowledged-lost"));
+        assert_eq!(went_on.result.hash, ended.result.hash);
+        assert_eq!(went_on.counts, ended.counts);
+    }
+
+    #[test]
     fn a_world_with_a_share_group_is_freed() {
         assert!(is_freed_after(
             "act at_us=0 client=0 kind=queue backoff_ms=0 burst=5 cleanup=none isolation=uncommitted \

@@ -110,13 +110,9 @@ pub(super) async fn repair_and_check(
         tell_when_settled(context, plan);
     }
 
-    if !plan.is_within_promises() {
-        cluster.power_on_all();
-        check_beyond_promises(context, plan).await;
-        return;
-    }
-
-    if let Err(what) = check_all(context, plan, tiers, precautions).await {
+    if cluster.excuses.now().is_within_promises()
+        && let Err(what) = check_all(context, plan, tiers, precautions).await
+    {
         // the reason tells different failures of this kind apart
         let why = cluster
             .last_failure()
@@ -126,6 +122,12 @@ pub(super) async fn repair_and_check(
         context
             .judge
             .observe(&cluster.node, &Observation::Stuck { what });
+    }
+
+    // A fault that waits for its moment may also strike during those checks.
+    if !cluster.excuses.now().is_within_promises() {
+        cluster.power_on_all();
+        check_beyond_promises(context, plan).await;
     }
 }
 
@@ -217,16 +219,14 @@ async fn require_progress_without(context: &RunContext, plan: &Plan) -> Result<(
     let away = cluster.away();
 
     // if a disk of another node failed too, records may be on the missing node only
-    let is_spared = |fault: &Fault| {
-        away.contains(&fault.node())
-            || (fault.data_loss() < DataLoss::Corruption && !fault.needs_restart())
-    };
+    let excuses = cluster.excuses.now();
+    let is_spared = |node| away.contains(&node) || !excuses.may_need_operator(node);
     let broken = Broken {
         dead: away.iter().copied().map(usize::from).collect(),
         ..Broken::default()
     };
 
-    let must_go_on = !away.is_empty() && plan.faults_of_nodes().all(is_spared);
+    let must_go_on = !away.is_empty() && (0..plan.node_count()).all(is_spared);
     if let Some(core) = core_of(plan, &broken)
         && must_go_on
     {
@@ -678,7 +678,9 @@ async fn read_everything(
         let read = async || read_all(context, &runtime, &client, tp).await;
         // a leader may serve corrupted records until its disks were checked; then another node
         // leads
-        let end = in_time(plan.repairs_corruption(), &runtime, &tp.to_string(), read).await?;
+        let name = tp.to_string();
+        let retry = context.cluster.excuses.now().is_repairing(Some(&name));
+        let end = in_time(retry, &runtime, &name, read).await?;
         ends.push((tp, end));
     }
 
@@ -709,7 +711,7 @@ async fn read_compacted(context: &RunContext, plan: &Plan) -> Result<(), String>
         Err(error) => return Err(format!("the compacted topic cannot be described: {error}")),
     }
 
-    let retry = plan.repairs_corruption();
+    let retry = context.cluster.excuses.now().is_repairing(None);
     for _ in 0..2 {
         let read = async || read_back(&client).await;
         in_time(retry, &runtime, "the compacted topic", read).await?;
@@ -793,7 +795,7 @@ async fn check_beyond_promises(context: &RunContext, plan: &Plan) {
     let cluster = &context.cluster;
     let serves = until_serving(context, "the node does not serve");
 
-    if plan.damage() == Damage::Corrupted && cluster.has_only_lost_records() {
+    if cluster.excuses.now().damage() == Damage::Corrupted && cluster.has_only_lost_records() {
         if let Err(what) = serves.await {
             context.observe(&Observation::Unserved {
                 what: format!("{what}: {}", cluster.recent_failures()),

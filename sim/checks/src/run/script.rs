@@ -36,6 +36,8 @@ pub fn execute_script(
         let judge = Judge::new(&world, &plan, how.only.as_deref(), &Arc::default());
         // Only the faults of a plan can explain why a client waits.
         judge.suspend(&["delay"]);
+        // The world cannot tell which of the files that a script writes are damaged.
+        judge.suspend(&["bad-news"]);
 
         let cluster = Cluster::new(&world, &plan);
         start_judged(&cluster, judge.clone());

@@ -33,7 +33,7 @@ pub(super) async fn check_security(context: &RunContext, plan: &Plan) -> Result<
     operator.delete_spare_topics().await;
 
     // No operator replaces a corrupted leader of the users' topics.
-    if plan.repairs_corruption() {
+    if context.cluster.excuses.now().is_repairing(None) {
         return Ok(());
     }
 

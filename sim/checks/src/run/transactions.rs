@@ -81,7 +81,7 @@ pub(super) async fn check_transactions(context: &RunContext, plan: &Plan) -> Res
 
     let can_spare_a_node = plan.nodes == 3
         && plan.acts.iter().all(|act| act.kind != VOTERS)
-        && !plan.repairs_corruption();
+        && !context.cluster.excuses.now().is_repairing(None);
     if can_spare_a_node && SetupArgs::of(&setup.args).stuck {
         stuck_partition(actor).await?;
         transactions_end(context, plan).await?;

@@ -173,7 +173,7 @@ impl Reading {
     /// Counts a reset to `position` as progress, if the log may lose records. After an unclean
     /// election it can end below its earlier start, and no fetch from there succeeds.
     fn note_skipped(&self, reader: u16, tp: PlanPartition, position: Offset) {
-        if self.context.cluster.plan().may_lose_records(tp.topic) {
+        if self.context.cluster.excuses.now().may_have_lost(tp) {
             self.context.progress.reached(reader, tp, position);
         }
     }

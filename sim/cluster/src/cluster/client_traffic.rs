@@ -12,6 +12,7 @@ use milena_wire::{ApiKey, Message, MessageVisitor, every_message, frame};
 use milena_world::Frame;
 
 use super::Cluster;
+use crate::excuses::Circumstance;
 use crate::observation::{Call, Observation, Observer, Reply, errors_in};
 use crate::plan::security::CLIENT_IDS;
 use crate::plan::{BROKER_PORT, OUTSIDE_PORT, PORT};
@@ -98,11 +99,15 @@ impl Reader {
         let client_id = header.client_id.unwrap_or_default();
         // Users to whom ACLs apply report their answers themselves. Nobody may send a copy of their
         // requests: it would come from a super user, and succeed.
-        if CLIENT_IDS.contains(&client_id.as_str()) {
+        let is_of_user = CLIENT_IDS.contains(&client_id.as_str());
+        if is_of_user && api != ApiKey::Produce {
             return None;
         }
 
         let progress = self.metadata_progress();
+        if progress.has_deposed_leader {
+            self.cluster.excuses.note(Circumstance::TwoLeaders);
+        }
         self.number += 1;
         let call = Arc::new(Call {
             number: self.number,
@@ -116,7 +121,8 @@ impl Reader {
             has_deposed_leader: progress.has_deposed_leader,
         });
 
-        if !is_read {
+        let is_shown = !is_read && !is_of_user;
+        if is_shown {
             for waiter in self.cluster.client_traffic.waiting().drain(..) {
                 // It may have stopped waiting.
                 drop(waiter.send(call.clone()));
@@ -130,7 +136,7 @@ impl Reader {
         self.unanswered
             .insert(key, (call.clone(), progress.applied_by_all));
 
-        if !is_read {
+        if is_shown {
             self.judge.observe(&sent.from, &Observation::Asked(call));
         }
         Some(())
@@ -169,8 +175,13 @@ impl Reader {
             is_steady: applied_by_all == Some(end) && !has_unread_changes,
         };
 
-        self.judge
-            .observe(&sent.from, &Observation::Answered(reply));
+        if reply.call.api == ApiKey::Produce {
+            self.judge.count_records(&sent.from, &reply);
+        }
+        if !CLIENT_IDS.contains(&reply.call.client_id.as_str()) {
+            self.judge
+                .observe(&sent.from, &Observation::Answered(reply));
+        }
         Some(())
     }
 

@@ -100,7 +100,7 @@ impl Cluster {
             let stops = state.end_reasons.iter().filter(|reason| *reason == STOPPED);
             state.starts > stops.count() as u64 + 1
         });
-        has_crashed || self.has_disk_faults()
+        has_crashed || self.excuses.now().may_lack_clean_stop(self.index)
     }
 
     async fn of_partition(

@@ -41,6 +41,7 @@ use milena_runtime::{Runtime, select};
 use milena_types::{DirectoryId, ErrorCode, LeaderEpoch, NodeId, Offset, Uuid};
 use milena_world::{DiskControl, Node, World, start};
 
+use crate::excuses::{Circumstance, CurrentExcuses, Excuses, GaveUp};
 use crate::facts::ClusterFact;
 use crate::observation::{Observation, Observer, OfMetadata, Payload};
 use crate::plan::{CONTROLLER_PORT, Machine, Plan, PlanPartition};
@@ -106,6 +107,8 @@ pub struct Cluster {
     pub(crate) traffic: Traffic,
     /// What clients send to the nodes.
     pub client_traffic: ClientTraffic,
+    /// What has struck the cluster, and what that allows.
+    pub excuses: CurrentExcuses,
     /// The disk that a fault with this clone acts on.
     disk_index: u16,
     state: Arc<Mutex<State>>,
@@ -193,6 +196,13 @@ impl Cluster {
     }
 
     fn on_hosts(world: &World, plan: &Plan, hosts: Vec<String>, control: &str) -> Cluster {
+        let shared_plan = Arc::new(plan.clone());
+        let named = plan.machines().enumerate().map(|(index, machine)| {
+            let given = hosts.get(index).cloned();
+            (machine, given.unwrap_or_else(|| machine.to_string()))
+        });
+        let excuses = Excuses::on_hosts(shared_plan.clone(), named.collect());
+
         let cluster = Cluster {
             world: world.clone(),
             node: world.node(&hosts[0]),
@@ -202,13 +212,14 @@ impl Cluster {
             site_id: None,
             is_scripted: false,
             control: world.node(control),
-            plan: Arc::new(plan.clone()),
+            plan: shared_plan,
             is_served: false,
             disk_capacity: None,
             moved: Arc::new(plan.moved()),
             metadata_reader: MetadataReader::default(),
             traffic: Traffic::default(),
             client_traffic: ClientTraffic::default(),
+            excuses: CurrentExcuses::new(world, excuses),
             disk_index: 0,
             state: Arc::default(),
         };
@@ -607,6 +618,7 @@ impl Cluster {
             member.down_until = self.world.now() + RESTART;
         });
         self.note_inherited_runs();
+        self.note_kept_records();
 
         let cluster = self.clone();
         self.node.boot(start(move |runtime| {
@@ -614,6 +626,22 @@ impl Cluster {
             let config = config.clone();
             async move { cluster.run_node(runtime, config).await }
         }));
+    }
+
+    /// Notes how far the lazily synced logs of a single node have reached its disk. It may have lost
+    /// the later records, and no others.
+    fn note_kept_records(&self) {
+        if self.plan.nodes > 1 || self.plan.disks != 1 || !self.plan.is_broker(self.machine()) {
+            return;
+        }
+
+        for tp in self.plan.partitions() {
+            if !self.plan.topics[usize::from(tp.topic)].is_durable() {
+                let dir = tp.to_string();
+                let end = durable_end(&self.disk_at(0), &dir, self.may_have_holes(&dir));
+                self.excuses.note(Circumstance::Kept(dir, end));
+            }
+        }
     }
 
     fn config_at(&self, start: u64) -> Result<ServerConfig, String> {
@@ -630,13 +658,13 @@ impl Cluster {
             match milena_node::format(&runtime, &config, formatting).await {
                 // a disk that could not be used is formatted before a later start
                 Ok(done) => self.member(|member| member.has_new_disk &= !done.left_out.is_empty()),
-                Err(error) => return self.ended(format!("format: {error}")),
+                Err(error) => return self.ended(GaveUp::Starting, format!("format: {error}")),
             }
         }
 
         let node = match milena_node::Node::start(&runtime, config).await {
             Ok(node) => node,
-            Err(error) => return self.ended(format!("start: {error}")),
+            Err(error) => return self.ended(GaveUp::Starting, format!("start: {error}")),
         };
         let stop = Arc::new(Notify::new());
         let running = RunningNode {
@@ -647,7 +675,7 @@ impl Cluster {
         };
 
         // beyond the promises a single node may lose its metadata log, and write another one
-        let has_one_log = self.plan.nodes > 1 || self.plan.is_within_promises();
+        let has_one_log = self.plan.nodes > 1 || self.excuses.now().is_within_promises();
         // The reader runs in the node's process, whose costs a lifetime counts.
         if has_one_log && !self.plan.is_lifetime() {
             let cluster = self.clone();
@@ -685,7 +713,7 @@ impl Cluster {
             Some(reason) => format!("failed: {reason}"),
             None => self.stop_node(node).await,
         };
-        self.ended(end);
+        self.ended(GaveUp::Running, end);
     }
 
     /// Where this node learns the first voters from.
@@ -830,22 +858,16 @@ impl Cluster {
         }
     }
 
-    fn has_disk_faults(&self) -> bool {
-        self.plan
-            .faults
-            .iter()
-            .any(|fault| fault.machine() == self.machine() && fault.affects_disk())
-    }
-
-    /// Records why the node ended, and reports it if no fault of a disk explains it.
-    fn ended(&self, reason: String) {
+    /// Records why the node ended, and reports it unless a fault has struck its disks.
+    fn ended(&self, step: GaveUp, reason: String) {
         self.world.note("ended", &reason);
         self.world.describe(|| ClusterFact::Ended {
             name: self.node.name(),
             failure: (reason != STOPPED).then(|| reason.clone()),
         });
 
-        if reason != STOPPED && !self.has_disk_faults() && self.plan.is_within_promises() {
+        let process = self.node.incarnation();
+        if reason != STOPPED && !self.excuses.now().explains_end(self.index, process, step) {
             // no client and no clock may end a node
             self.observe(&Observation::Stuck {
                 what: format!("a node ended, and its disks were whole: {reason}"),

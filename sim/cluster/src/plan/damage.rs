@@ -1,7 +1,8 @@
-//! How much damage the guarantees promise to survive. The data that faults destroy on each node
-//! decides how a run is checked: within the promises every oracle holds; beyond them data may be
-//! lost, and only some oracles hold, because nothing may be silently wrong. Each oracle's rule says
-//! when it holds.
+//! How much damage the guarantees promise to survive. Within the promises every oracle holds; beyond
+//! them data may be lost, and only some oracles hold, because nothing may be silently wrong.
+//!
+//! The functions of [`Plan`] here give the worst case, if every fault strikes. They are for drawing
+//! plans and for their clients. Checks ask `excuses` what has really struck.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -161,7 +162,7 @@ impl Plan {
     }
 
     /// The protection against faults.
-    fn shape(&self, durable: bool) -> Redundancy {
+    pub(crate) fn shape(&self, durable: bool) -> Redundancy {
         Redundancy {
             voters: usize::from(self.nodes),
             min_isr: usize::from(self.min_insync_replicas()),

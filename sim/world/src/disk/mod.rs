@@ -18,6 +18,7 @@ use crate::executor::now_ns;
 use crate::fact::{DiskChange, WorldFact};
 use crate::state::State;
 use crate::state::threads::Cause;
+use crate::strike::{DiskHarm, changed_files};
 use crate::trace::digest;
 use crate::volume::device::{Device, DiskPrices, DiskUsage};
 use crate::volume::faults::{DiskFault, DiskOp, DiskProfile, DiskStats, Loss};
@@ -53,6 +54,7 @@ impl State {
             return path.to_owned();
         }
         volume.stats.unmounted += 1;
+        self.strike_disk(node, path, DiskHarm::Unmounted);
         format!("{path} without its disk")
     }
 
@@ -60,8 +62,12 @@ impl State {
     pub(crate) fn crash_disks(&mut self, node: usize) {
         let mut random = self.stream(Salt::Crash, node).clone();
         let mut seen = Vec::new();
-        for volume in self.nodes[node].volumes.values_mut() {
+        let mut lost = Vec::new();
+        for (disk, volume) in &mut self.nodes[node].volumes {
+            let before = volume.files();
             volume.crash(&mut random);
+            lost.push((disk.clone(), changed_files(before, volume)));
+
             let stats = &volume.stats;
             seen.extend([
                 stats.kept_writes,
@@ -70,6 +76,12 @@ impl State {
                 stats.kept_names,
                 stats.lost_names,
             ]);
+        }
+
+        for (disk, paths) in lost {
+            for path in paths {
+                self.strike_disk(node, &disk, DiskHarm::LostUnsynced(path));
+            }
         }
 
         *self.stream(Salt::Crash, node) = random;
@@ -109,6 +121,16 @@ impl DiskControl {
     fn describe(&self, change: impl FnOnce() -> DiskChange) {
         self.world
             .describe(|| WorldFact::DiskChanged(self.path.clone(), change()));
+    }
+
+    fn strike(&self, harm: DiskHarm) {
+        self.world.lock().strike_disk(self.node, &self.path, harm);
+    }
+
+    /// Records that the file at `path`, which a fault has changed or removed, held something that no
+    /// other file says. The disk cannot know that.
+    pub fn note_destroyed(&self, path: &str) {
+        self.strike(DiskHarm::Corrupted(path.to_owned()));
     }
 
     /// Reads the volume without a note in the trace.
@@ -224,6 +246,7 @@ impl DiskControl {
                 .is_ok_and(|ino| volume.flip_bit(ino, bit))
         });
         if is_flipped {
+            self.note_destroyed(path);
             self.describe(|| DiskChange::Corrupted(path.to_owned()));
         }
         is_flipped
@@ -242,6 +265,7 @@ impl DiskControl {
             volume.flip_bit(ino, bit).then_some(bit)
         });
         if flipped.is_some() {
+            self.note_destroyed(path);
             self.describe(|| DiskChange::Corrupted(path.to_owned()));
         }
         flipped
@@ -319,6 +343,7 @@ impl DiskControl {
         state.note(self.node, "disk-new", &[generation], || text);
         drop(state);
         self.describe(|| DiskChange::Replaced);
+        self.strike(DiskHarm::Replaced);
         self.release(waiting);
     }
 
@@ -353,6 +378,7 @@ impl DiskControl {
             volume.close(ino);
         });
         self.describe(|| DiskChange::Overwritten(path.to_owned()));
+        self.strike(DiskHarm::Altered(path.to_owned()));
     }
 
     /// Removes the file at `path` and syncs its directory; false if there is none.
@@ -368,6 +394,7 @@ impl DiskControl {
             true
         });
         if is_removed {
+            self.strike(DiskHarm::Altered(path.to_owned()));
             self.describe(|| DiskChange::Removed(path.to_owned()));
         }
         is_removed

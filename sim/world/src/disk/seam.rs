@@ -27,6 +27,7 @@ use crate::own_thread;
 use crate::port::Port;
 use crate::state::State;
 use crate::state::threads::{Cause, Thread};
+use crate::strike::DiskHarm;
 use crate::trace::{Data, digest, last_event};
 use crate::volume::device::{self, DiskPrices, HOST_SYNCS_AT_ONCE};
 use crate::volume::faults::{DiskOp, FaultEffects};
@@ -277,6 +278,11 @@ impl Access {
 
         let (result, number) = act(volume, &mut call);
         *state.stream(Salt::Faults, self.port.node) = call.random;
+
+        state.strike_operation(self.port.node, &self.disk, path, &begun.effects);
+        if matches!(&result, Err(error) if error.raw_os_error() == Some(ENOSPC)) {
+            state.strike_disk(self.port.node, &self.disk, DiskHarm::NoSpace);
+        }
 
         let error = result.as_ref().err().map(|error| error.kind());
         let kind = error.map_or(0, |error| error as u64 + 1);
@@ -608,6 +614,12 @@ impl SimDisk {
             {
                 effects = volume.faults.effects(DiskOp::Sync, &file.path, &mut random);
                 volume.follow_script(DiskOp::Sync, &file.path, false, &mut effects);
+
+                let Access { port, disk, .. } = &*self.access;
+                state.strike_operation(port.node, disk, &file.path, &effects);
+                if effects.eio {
+                    state.strike_disk(port.node, disk, DiskHarm::DroppedWrites(file.path.clone()));
+                }
             }
             effects_of_each.push(effects);
         }
@@ -881,6 +893,7 @@ impl SimFile {
         let result = self
             .read(volume, &effects, &mut random, offset, max)
             .map(Bytes::copy_from_slice);
+        state.strike_operation(node, &self.access.disk, &self.path, &effects);
         *state.stream(Salt::Faults, node) = random;
         result
     }

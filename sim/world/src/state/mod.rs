@@ -24,6 +24,7 @@ use crate::executor::now_ns;
 use crate::fact::{Fact, WorldFact};
 use crate::failure::Failure;
 use crate::options::Options;
+use crate::strike::Strikes;
 use crate::trace::{Trace, digest};
 use crate::volume::faults::DiskStats;
 
@@ -39,6 +40,7 @@ pub(crate) struct State {
     pub(crate) net: Net,
     pub(crate) buckets: BTreeMap<String, BucketState>,
     pub(crate) marks: Marks,
+    pub(crate) strikes: Strikes,
     /// The first failure.
     pub(crate) failure: Option<Failure>,
     /// The first failure of each other rule.
@@ -86,6 +88,7 @@ impl State {
             nodes: vec![driver],
             net: Net::default(),
             buckets: BTreeMap::new(),
+            strikes: Strikes::default(),
             failure: None,
             further_failures: Vec::new(),
             goes_on_until: 0,

@@ -254,6 +254,21 @@ impl Volume {
         ino.copied().ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
+    /// All files by their paths, as readers see them.
+    pub(crate) fn files(&self) -> BTreeMap<String, Vec<u8>> {
+        let mut files = BTreeMap::new();
+        let mut unvisited = vec![(String::new(), ROOT)];
+        while let Some((prefix, dir)) = unvisited.pop() {
+            for (name, ino) in self.dir(dir).iter().flat_map(|dir| &dir.live) {
+                match self.file(*ino) {
+                    Some(file) => drop(files.insert(format!("{prefix}{name}"), file.cache.clone())),
+                    None => unvisited.push((format!("{prefix}{name}/"), *ino)),
+                }
+            }
+        }
+        files
+    }
+
     /// The inode at `path`; `""` is the root.
     pub(crate) fn resolve(&self, path: &str) -> io::Result<Ino> {
         let mut ino = ROOT;

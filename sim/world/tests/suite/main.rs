@@ -8,6 +8,7 @@ mod net;
 mod objects;
 mod prices;
 mod stepped;
+mod strikes;
 mod threads;
 mod world;
 

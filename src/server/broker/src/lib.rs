@@ -53,7 +53,7 @@ pub use milena_coordinator::{
     CoordinatorStep, Decision, Entry as CoordinatorEntry, Leadership, Occasion,
 };
 pub use mirror_status::MirrorStatus;
-pub use partition::audit::{LogDelay, PartitionStep, ReplicaView};
+pub use partition::audit::{BadNews, LogDelay, PartitionStep, ReplicaView};
 pub use partition::copying::Expected;
 pub use partition::read::Readable;
 pub use partition::refused::Refused;

@@ -358,6 +358,10 @@ fn leave_out(
 
     sometimes!("a node started without one of its log directories");
     tracing::error!(directory = path, %error, "log directory left out; its partitions are offline");
+    milena_probe::audit!(
+        &milena_broker::BadNews::LeftOutDirectory(path.to_owned()),
+        error.to_string()
+    );
     offline.push(path.to_owned());
     Ok(())
 }

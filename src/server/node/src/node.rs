@@ -515,6 +515,10 @@ async fn load(
                     %error,
                     "log directory left out; its partitions are offline"
                 );
+                milena_probe::audit!(
+                    &milena_broker::BadNews::LeftOutDirectory(directory.to_owned()),
+                    error.to_string()
+                );
                 all.offline.push(directory.to_owned());
             }
         }

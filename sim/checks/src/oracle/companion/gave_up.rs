@@ -1,11 +1,12 @@
 //! Trouble with the cluster is temporary. No companion answers it by refusing a valid request for
 //! good, by giving up a task, or by ending (K7). Only a fault of its own machine may end it.
 
-use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use crate::excuses::Excuses;
 use crate::observation::{Observation, OfCompanion};
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
-use crate::plan::{Fault, Machine, Plan};
+use crate::plan::Plan;
 
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
@@ -18,19 +19,16 @@ pub(crate) const RULE: Rule = Rule {
 
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
-    let may_end_process = |fault: &&Fault| fault.affects_disk() || fault.kind == "few-descriptors";
-    let faults = plan.faults.iter().filter(may_end_process);
-    Box::new(GaveUp {
-        failing_machines: faults.map(Fault::machine).collect(),
-    })
+    Box::new(GaveUp(Arc::new(Excuses::none(plan))))
 }
 
-struct GaveUp {
-    /// The machines whose disk fails, or that run out of descriptors.
-    failing_machines: BTreeSet<Machine>,
-}
+struct GaveUp(Arc<Excuses>);
 
 impl Oracle for GaveUp {
+    fn excuse(&mut self, excuses: &Arc<Excuses>) {
+        self.0 = excuses.clone();
+    }
+
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         match seen {
             Observation::Companion(OfCompanion::GaveUp(what)) => Err(what.clone()),
@@ -39,7 +37,7 @@ impl Oracle for GaveUp {
                 why,
                 blames_machine,
             }) => {
-                if *blames_machine && self.failing_machines.contains(machine) {
+                if *blames_machine && self.0.explains_end_of_instance(*machine) {
                     return Ok(());
                 }
                 Err(format!(

@@ -2,13 +2,15 @@
 //! before it is said, a later process never names a lower epoch, and the node never votes twice in
 //! an epoch.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use milena_types::{LeaderEpoch, NodeId};
 
+use crate::excuses::Excuses;
 use crate::observation::{Ballot, Observation, OfVoter};
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
-use crate::plan::{DataLoss, Plan};
+use crate::plan::Plan;
 
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
@@ -21,27 +23,30 @@ pub(crate) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
-    let faults = plan.faults_of_nodes();
-    let losses = faults.filter(|fault| fault.data_loss() == DataLoss::Disk && fault.disk() == 0);
-    Box::new(VoteKept {
-        forgetful: losses
-            .map(|fault| NodeId(i32::from(fault.node()) + 1))
-            .collect(),
-        ..VoteKept::default()
-    })
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
+    Box::new(VoteKept::default())
 }
 
 #[derive(Default)]
 struct VoteKept {
-    /// The nodes that lose the disk with their votes.
-    forgetful: Vec<NodeId>,
+    /// How often each node has lost the disk with its votes.
+    losses: BTreeMap<NodeId, usize>,
     /// The highest epoch that each process of each node has named.
     epochs: BTreeMap<(NodeId, u64), LeaderEpoch>,
     votes: BTreeMap<(NodeId, LeaderEpoch), NodeId>,
 }
 
 impl Oracle for VoteKept {
+    fn excuse(&mut self, excuses: &Arc<Excuses>) {
+        for node in BTreeSet::from_iter(self.epochs.keys().map(|(node, _)| *node)) {
+            let times = excuses.times_votes_were_lost((node.get() - 1) as u16);
+            if self.losses.insert(node, times).unwrap_or(0) < times {
+                self.epochs.retain(|(own, _), _| *own != node);
+                self.votes.retain(|(own, _), _| *own != node);
+            }
+        }
+    }
+
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         let Observation::Voter {
             node,
@@ -63,10 +68,6 @@ impl Oracle for VoteKept {
             return Err(format!(
                 "node {node} says {ballot:?}, and its disk has {saved:?}"
             ));
-        }
-
-        if self.forgetful.contains(node) {
-            return Ok(());
         }
 
         let highest = self.epochs.entry((*node, *start)).or_insert(epoch);

@@ -21,23 +21,23 @@ use milena_types::{Offset, Timestamp, TopicIdPartition};
 
 use super::ledger::Ledger;
 use super::partition::{Fate, Partition, Transaction, is_same_record};
-use super::{Verdicts, rule};
+use super::{Verdicts, log_rule};
 use crate::oracle::state::replay::records_in;
 use crate::oracle::state::written::{batches_in, partition_of};
 use crate::oracle::{Audit, Rule};
 
-pub(crate) const LATEST_VALUE: Rule = rule(
+pub(crate) const LATEST_VALUE: Rule = log_rule(
     "latest-value",
     &["L16"],
     "Compaction keeps the newest record of every key, keeps tombstones and markers for \
      `delete.retention.ms`, and removes what is replaced",
 );
-pub(crate) const COMMITTED_READ: Rule = rule(
+pub(crate) const COMMITTED_READ: Rule = log_rule(
     "committed-read",
     &["X1", "X2", "T5"],
     "A fetch with read_committed lets a consumer skip the aborted records, and no others",
 );
-pub(crate) const COMPACTED_READ: Rule = rule(
+pub(crate) const COMPACTED_READ: Rule = log_rule(
     "compacted-read",
     &["L16", "L1"],
     "Compaction changes no record, and a fetch skips only records that a cleaner has removed",
@@ -90,6 +90,10 @@ impl Cleanings {
         }
         let id = partition_of(log);
         let cleaning = self.running.get(&(machine, id))?;
+        if ledger.get(id)?.outdated.contains(&machine) {
+            // It may remove records because of later ones that were lost.
+            ledger.forget(id);
+        }
         let partition = ledger.get_mut(id)?;
 
         match step {

@@ -10,12 +10,12 @@ use milena_wire::messages::delete_records_request::DeleteRecordsRequest;
 
 use super::ledger::{LOG_START, Ledger};
 use super::partition::Partition;
-use super::{Verdicts, rule};
+use super::{Verdicts, log_rule};
 use crate::observation::Reply;
 use crate::oracle::state::written::{Batches, last_epoch, partition_of};
 use crate::oracle::{Audit, Rule};
 
-pub(crate) const RETAINED: Rule = rule(
+pub(crate) const RETAINED: Rule = log_rule(
     "retained",
     &["L17", "T1"],
     "Retention deletes the committed segments beyond `retention.ms` or `retention.bytes`, and nothing \
@@ -71,9 +71,15 @@ impl Clocks {
         verdicts: &mut Verdicts,
     ) -> Option<()> {
         let (log, step) = audit.of::<Log, LogStep>()?;
+        let wall_ms = || Some(audit.node.runtime()?.clock.wall().get());
         let now_ms = match step {
-            LogStep::Retains(now) => now.get(),
-            LogStep::Starts(_) | LogStep::Retained(_) => audit.node.runtime()?.clock.wall().get(),
+            // The time of the decision counts only if the clock of the node has really shown it.
+            LogStep::Retains(now) => {
+                let machine = ledger.excuses.machine_named(&audit.node.name());
+                let before_jump = machine.and_then(|own| ledger.excuses.latest_before_jump_ms(own));
+                now.get().min(wall_ms().max(before_jump)?)
+            }
+            LogStep::Starts(_) | LogStep::Retained(_) => wall_ms()?,
             _ => return None,
         };
         let machine = audit.node.index();
@@ -84,6 +90,7 @@ impl Clocks {
         let partition = ledger.get_mut(id)?;
         let history = audit.written.get(id);
         let own = history.and_then(|all| all.up_to(last_epoch(log), log.log_end_offset().offset()));
+        let own = own.filter(|_| !partition.outdated.contains(&machine));
         let limits = own.map(|own| Limits {
             retention: log.config().retention,
             log: own,

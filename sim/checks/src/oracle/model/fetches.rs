@@ -12,23 +12,23 @@ use milena_wire::messages::fetch_response::PartitionData;
 use super::cleaning::{COMMITTED_READ, COMPACTED_READ, check_content};
 use super::ledger::{LATEST_BACK, LOG_START, Ledger, REPEATABLE_READ};
 use super::partition::{Fate, Partition};
-use super::{Verdicts, rule};
+use super::{Verdicts, log_rule};
 use crate::observation::Reply;
 use crate::oracle::Rule;
 use crate::oracle::state::written::{batches_in, marker_in};
 
-pub(crate) const ABOVE_HIGH_WATERMARK: Rule = rule(
+pub(crate) const ABOVE_HIGH_WATERMARK: Rule = log_rule(
     "above-high-watermark",
     &["L7"],
     "Consumers get no record at or above the high watermark of their replica",
 );
-pub(crate) const STABLE_OFFSET: Rule = rule(
+pub(crate) const STABLE_OFFSET: Rule = log_rule(
     "stable-offset",
     &["X3", "L7"],
     "The last stable offset is the start of the first open transaction, limits reads with \
      read_committed, and never goes back for clients",
 );
-pub(crate) const CAUSE_OUT_OF_RANGE: Rule = rule(
+pub(crate) const CAUSE_OUT_OF_RANGE: Rule = log_rule(
     "cause-out-of-range",
     &["D9"],
     "An offset is out of range only if the log has moved past it or has not reached it",

@@ -1,7 +1,9 @@
 //! The facts about all partitions of a cluster. A record is committed once any replica says so, and
-//! from then on every replica must have that record at its offset (L9).
+//! from then on every replica must have that record at its offset (L9). If a leader lacks committed
+//! records and has an excuse, the ledger goes back to what that leader has, and judges on from there.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,32 +15,33 @@ use milena_wire::Str;
 use milena_wire::group_record::GroupRecord;
 
 use super::partition::Partition;
-use super::{Verdicts, rule};
+use super::{Verdicts, log_rule};
+use crate::excuses::Excuses;
 use crate::oracle::state::written::{Batches, History, partition_of};
 use crate::oracle::{Audit, Rule};
 use crate::plan::topics::GROUPS_TOPIC;
-use crate::plan::{DataLoss, Plan, PlanPartition};
+use crate::plan::{Plan, PlanPartition};
 
-pub(crate) const REPEATABLE_READ: Rule = rule(
+pub(crate) const REPEATABLE_READ: Rule = log_rule(
     "repeatable-read",
     &["L9", "E6 inconsistent-offsets"],
     "A committed record stays at its offset, and every fetch returns it as it was written",
 );
 
-pub(crate) const COMMITTED_IN_SYNC: Rule = rule(
+pub(crate) const COMMITTED_IN_SYNC: Rule = log_rule(
     "committed-in-sync",
     &["L4", "L5"],
     "A leader commits a record only once every member of its ISR has had that record",
 );
 
-pub(crate) const LOG_START: Rule = rule(
+pub(crate) const LOG_START: Rule = log_rule(
     "log-start",
     &["L17"],
     "A log starts where a deletion has ended, is served only from there, and never starts earlier \
      again",
 );
 
-pub(crate) const LATEST_BACK: Rule = rule(
+pub(crate) const LATEST_BACK: Rule = log_rule(
     "latest-back",
     &["L6"],
     "A leader's high watermark never falls, and its latest offset is never below that of an earlier \
@@ -52,17 +55,19 @@ pub(super) type GroupOffset = (String, String, Offset);
 type Commit = (Str, i32, i64);
 
 pub(super) struct Ledger {
-    /// It lacks the partitions that have lost committed records, and those whose records came from
-    /// another cluster or from an object store.
+    /// It lacks the partitions that are corrupted beyond the promises, those whose loss it cannot
+    /// follow, and those whose records came from another cluster or from an object store.
     partitions: BTreeMap<TopicIdPartition, Partition>,
     unknown: BTreeMap<TopicIdPartition, TopicPartition>,
+    /// The partitions that have lost records since this was last taken, each with the first one.
+    pub losses: Vec<(TopicIdPartition, Offset)>,
     pub ignores_logs: bool,
     machines: BTreeMap<NodeId, usize>,
     /// The log with this name that each machine has opened last, and when it replaced another one.
     opened: BTreeMap<(usize, String), (TopicIdPartition, Duration)>,
-    /// Whether each topic of the plan, and whether any other one, may lose committed records.
-    pub may_lose: BTreeMap<String, bool>,
-    others_may_lose: bool,
+    pub excuses: Arc<Excuses>,
+    /// The topics whose committed records a script has given up.
+    pub given_up: BTreeSet<String>,
     /// The committed dead letters with their values.
     pub letters: BTreeMap<GroupOffset, Option<Bytes>>,
     /// The topics for which each commit of an offset has a committed record.
@@ -71,25 +76,15 @@ pub(super) struct Ledger {
 
 impl Ledger {
     pub(super) fn new(plan: &Plan) -> Ledger {
-        let topics = 0..plan.topics.len() as u16;
-        let may_lose: BTreeMap<String, bool> = topics
-            .map(|topic| (Plan::topic_name(topic), plan.may_lose_records(topic)))
-            .collect();
-
-        // The operator of a run then elects leaders uncleanly where new topics have none.
-        let loses_synced_data = plan
-            .faults_of_nodes()
-            .any(|fault| fault.data_loss() >= DataLoss::Corruption);
-        let needs_operator = plan.nodes > 1 && (plan.disks > 1 || loses_synced_data);
-
         Ledger {
             partitions: BTreeMap::new(),
             unknown: BTreeMap::new(),
+            losses: Vec::new(),
             ignores_logs: false,
             machines: BTreeMap::new(),
             opened: BTreeMap::new(),
-            may_lose,
-            others_may_lose: needs_operator || plan.recovers_quorum(),
+            excuses: Arc::new(Excuses::none(plan)),
+            given_up: BTreeSet::new(),
             letters: BTreeMap::new(),
             commits: BTreeMap::new(),
         }
@@ -103,27 +98,72 @@ impl Ledger {
         self.partitions.get_mut(&id)
     }
 
-    /// A partition of a topic that is never created twice.
+    /// Takes what must be allowed from now on.
+    pub(super) fn excuse(&mut self, excuses: &Arc<Excuses>) {
+        self.excuses = excuses.clone();
+        if excuses.is_within_promises() {
+            return;
+        }
+
+        for id in Vec::from_iter(self.partitions.keys().copied()) {
+            if excuses.is_beyond_promises(&self.partitions[&id].name.to_string()) {
+                self.forget(id);
+            }
+        }
+    }
+
+    /// The offset from which on the committed records of `name` may be gone, if any may be.
+    fn may_be_gone_from(&self, name: &TopicPartition) -> Option<Offset> {
+        if self.given_up.contains(name.topic.as_str()) {
+            return Some(Offset::ZERO);
+        }
+        self.excuses.may_be_gone_from(name)
+    }
+
+    /// The partition `id`, unless its offsets have had other records.
+    pub(super) fn get_unless_rewound(&self, id: TopicIdPartition) -> Option<&Partition> {
+        self.get(id).filter(|partition| partition.lost_in.is_none())
+    }
+
+    /// The partitions of which it does not know all records that were ever committed.
+    fn incomplete(&self) -> impl Iterator<Item = &TopicPartition> {
+        let rewound = self.partitions.values().filter(|one| one.lost_in.is_some());
+        self.unknown.values().chain(rewound.map(|one| &one.name))
+    }
+
+    /// A partition of a topic that is never created twice, unless its offsets have had other records.
     pub(super) fn named(&self, name: PlanPartition) -> Option<&Partition> {
         let topic = name.topic();
-        let mut all = self.partitions.values();
+        let mut all = self.partitions.values().filter(|one| one.lost_in.is_none());
         all.find(|one| one.name.topic == topic && one.name.partition == name.index())
     }
 
+    /// The name of the partition `id`, if a replica has opened it.
+    pub(super) fn name_of(&self, id: TopicIdPartition) -> Option<&TopicPartition> {
+        let known = self.get(id).map(|partition| &partition.name);
+        known.or_else(|| self.unknown.get(&id))
+    }
+
+    /// The log `name` that `machine` has opened last.
+    pub(super) fn opened_on(&self, machine: usize, name: String) -> Option<TopicIdPartition> {
+        self.opened.get(&(machine, name)).map(|(id, _)| *id)
+    }
+
+    /// How many partitions it has stopped following.
+    pub(super) fn forgotten(&self) -> usize {
+        self.unknown.len()
+    }
+
     pub(super) fn knows(&self, name: &str) -> bool {
-        !self.ignores_logs && self.unknown.values().all(|other| other.to_string() != name)
+        !self.ignores_logs && self.incomplete().all(|other| other.to_string() != name)
     }
 
     pub(super) fn knows_topic(&self, topic: &str) -> bool {
-        !self.ignores_logs
-            && self
-                .unknown
-                .values()
-                .all(|other| other.topic.as_str() != topic)
+        !self.ignores_logs && self.incomplete().all(|other| other.topic.as_str() != topic)
     }
 
     pub(super) fn knows_all(&self) -> bool {
-        !self.ignores_logs && self.unknown.is_empty()
+        !self.ignores_logs && self.incomplete().next().is_none()
     }
 
     /// The partition that a request to `machine` names, with the states that its replica has had since
@@ -168,12 +208,20 @@ impl Ledger {
             PartitionStep::Commits(isr) => {
                 if let Some((partition, history)) = self.get(*id).zip(audit.written.get(*id)) {
                     let members = isr.iter().filter_map(|node| self.machines.get(node));
-                    for member in members {
+                    for member in members.filter(|one| !partition.outdated.contains(one)) {
                         check_member(partition, history, machine, *member, verdicts);
                     }
                 }
             }
             PartitionStep::Stands(view) => {
+                let history = audit.written.get(*id);
+                let whole = history.and_then(|all| all.up_to(view.last_epoch, view.log_end));
+                self.follow_loss(*id, view, whole, verdicts);
+                let partition = self.get_mut(*id);
+                if partition.is_some_and(|known| !known.follows(machine, view, whole)) {
+                    return;
+                }
+
                 // A replica need not know the epoch of a record that is gone.
                 let last = view.high_watermark.plus(-1);
                 let is_gone = self
@@ -185,8 +233,6 @@ impl Ledger {
                     history.and_then(|(all, epoch)| all.up_to(Some(epoch), view.high_watermark));
                 self.follow_commits(*id, view, own, verdicts);
 
-                let history = audit.written.get(*id);
-                let whole = history.and_then(|all| all.up_to(view.last_epoch, view.log_end));
                 if let Some(partition) = self.get_mut(*id) {
                     partition.follow_load(machine, view, whole.unwrap_or_default());
                 }
@@ -205,7 +251,9 @@ impl Ledger {
                     partition.deleted_below = partition.deleted_below.max(dropped);
                 }
             }
-            PartitionStep::Produces { .. } | PartitionStep::Answers(_) => {}
+            PartitionStep::KnowsDamage
+            | PartitionStep::Produces { .. }
+            | PartitionStep::Answers(_) => {}
         }
     }
 
@@ -228,11 +276,46 @@ impl Ledger {
             *last = (id, time);
         }
 
+        if self.excuses.is_beyond_promises(&name.to_string()) {
+            self.unknown.insert(id, name.clone());
+        }
         if !self.ignores_logs && !self.unknown.contains_key(&id) {
             let partition = self.partitions.entry(id);
             let partition = partition.or_insert_with(|| Partition::new(name.clone()));
             partition.opening.insert(machine);
         }
+    }
+
+    /// Takes the `own` log of a replica. If that leads and lacks committed records, they are lost.
+    pub(super) fn follow_loss(
+        &mut self,
+        id: TopicIdPartition,
+        view: &ReplicaView,
+        own: Option<&Batches>,
+        verdicts: &mut Verdicts,
+    ) -> Option<()> {
+        let partition = self.get(id).filter(|_| view.is_leader)?;
+        let newest_epoch = partition.committed_in.keys().next_back().copied();
+        if Some(view.leader_epoch) < newest_epoch.max(partition.lost_in) {
+            return None;
+        }
+
+        let kept = partition.batches_in_common(own?);
+        let first_lost = partition.batches.get(kept)?.header.base_offset;
+        let excused_from = self.may_be_gone_from(&partition.name)?;
+        verdicts.require(&REPEATABLE_READ, first_lost >= excused_from, || {
+            format!(
+                "{}@{first_lost} is gone, although the disk has kept all below {excused_from}",
+                partition.name
+            )
+        });
+
+        if self.get_mut(id)?.rewind(kept, view.leader_epoch) {
+            self.losses.push((id, first_lost));
+        } else {
+            self.forget(id);
+        }
+        Some(())
     }
 
     /// Takes what a replica has below its high watermark, which is its `own` log if that is known.
@@ -246,14 +329,16 @@ impl Ledger {
         let Some(partition) = self.partitions.get_mut(&id) else {
             return;
         };
-        let may_lose = self.may_lose.get(partition.name.topic.as_str());
-        let may_lose = may_lose.copied().unwrap_or(self.others_may_lose);
+        let may_lose = |name: &TopicPartition| {
+            self.given_up.contains(name.topic.as_str())
+                || self.excuses.may_be_gone_from(name).is_some()
+        };
 
         // A leader that is behind may still wait for records, so only its answers are wrong.
         let leads_with_less = view.is_leader && view.log_end < partition.end();
         let has_foreign_records =
             own.is_none() && view.high_watermark > view.log_start.max(partition.end());
-        if (leads_with_less && may_lose) || has_foreign_records {
+        if (leads_with_less && may_lose(&partition.name)) || has_foreign_records {
             return self.forget(id);
         }
 
@@ -261,7 +346,8 @@ impl Ledger {
         let common = own.len().min(partition.batches.len());
         if let Some(last) = common.checked_sub(1) {
             let is_same = own[last].header == partition.batches[last].header;
-            verdicts.require(&REPEATABLE_READ, is_same || may_lose, || {
+            let holds = is_same || may_lose(&partition.name);
+            verdicts.require(&REPEATABLE_READ, holds, || {
                 let offset = partition.batches[last].header.base_offset;
                 format!("another batch is committed at {}@{offset}", partition.name)
             });
@@ -308,7 +394,7 @@ impl Ledger {
         Some(())
     }
 
-    fn forget(&mut self, id: TopicIdPartition) {
+    pub(super) fn forget(&mut self, id: TopicIdPartition) {
         let partition = self.partitions.remove(&id);
         self.unknown.extend(partition.map(|known| (id, known.name)));
     }
@@ -395,9 +481,12 @@ fn letter_in(letter: &Record) -> Option<GroupOffset> {
 mod tests {
     use milena_batch::Batch;
     use milena_types::LeaderEpoch;
+    use milena_world::{DiskHarm, Effect, Strike};
 
     use super::*;
+    use crate::excuses::Circumstance;
     use crate::oracle::model::story::{Log, broken, plain};
+    use crate::oracle::state::examples::PARTITION;
 
     #[test]
     fn a_follower_that_is_behind_keeps_a_record_from_being_committed() {
@@ -436,6 +525,55 @@ mod tests {
         };
         assert_eq!(fires(started_later), ["log-start"]);
         assert_eq!(fires(committed_more), ["latest-back"]);
+    }
+
+    /// The rules that break if the only node, which syncs lazily, comes back from a power loss with the
+    /// first of three records. Its disk has kept those below `kept`.
+    fn after_power_loss(kept: i64) -> (Log, Vec<&'static str>) {
+        let plan = "milena-plan form=2\nworld seed=0\ntopic flush.messages=9\n\
+                    fault at_us=1 kind=power down_us=1";
+        let mut excuses = Excuses::none(&plan.parse().unwrap());
+        let lost = DiskHarm::LostUnsynced("t0-0/0.log".to_owned());
+        excuses.add_strike(Strike {
+            at: Duration::ZERO,
+            machine: Plan::node_name(0),
+            process: 1,
+            effect: Effect::Disk(Plan::disk_path(0), lost),
+        });
+        excuses.add(Circumstance::Kept("t0-0".to_owned(), Offset(kept)));
+
+        let mut log = Log::of([plain("a"), plain("b"), plain("c")]);
+        log.ledger.excuse(&Arc::new(excuses));
+        let left = Log::of([plain("a")]);
+        let own = Some(&left.partition().batches[..]);
+        let fired = broken(|all| _ = log.ledger.follow_loss(PARTITION, &left.view(), own, all));
+        (log, fired)
+    }
+
+    #[test]
+    fn a_power_loss_excuses_only_the_records_that_it_has_taken() {
+        assert_eq!(after_power_loss(2).1, ["repeatable-read"]);
+
+        let (log, fired) = after_power_loss(1);
+        assert!(fired.is_empty());
+        assert_eq!(log.partition().end(), Offset(1));
+        assert_eq!(log.ledger.losses, [(PARTITION, Offset(1))]);
+    }
+
+    #[test]
+    fn a_replica_is_followed_again_once_it_has_given_up_the_lost_records() {
+        let (mut log, _) = after_power_loss(1);
+        let mut follows = |own: Log| {
+            let view = ReplicaView {
+                is_leader: false,
+                last_epoch: None,
+                ..own.view()
+            };
+            let batches = Some(&own.partition().batches[..]);
+            log.partition_mut().follows(0, &view, batches)
+        };
+        assert!(!follows(Log::of([plain("a"), plain("b")])));
+        assert!(follows(Log::of([plain("a")])));
     }
 
     #[test]

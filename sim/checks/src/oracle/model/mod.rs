@@ -36,11 +36,14 @@ mod transaction_answers;
 pub(super) mod transactions;
 pub(super) mod writes;
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use milena_types::{Offset, TopicIdPartition};
+use milena_types::{Offset, PartitionIndex, TopicIdPartition, TopicPartition};
 
-use super::{Audit, Oracle, Rule, WITHIN_PROMISES};
+use super::cause::logs::LogName;
+use super::{Audit, Oracle, Rule, UNLESS_DISKS_LOST, Unjudged, WITHIN_PROMISES};
+use crate::excuses::Excuses;
 use crate::observation::{Observation, OfQueue};
 use crate::plan::Plan;
 
@@ -73,7 +76,63 @@ impl Kafka {
 
     /// From now on `topic` may lose committed records.
     pub(super) fn allow_loss(&mut self, topic: &str) {
-        self.ledger.may_lose.insert(topic.to_owned(), true);
+        self.ledger.given_up.insert(topic.to_owned());
+    }
+
+    /// Takes what must be allowed from now on.
+    pub(super) fn excuse(&mut self, excuses: &Arc<Excuses>) {
+        self.ledger.excuse(excuses);
+    }
+
+    /// The name of the partition `id`, if a replica has opened it.
+    pub(super) fn name_of(&self, id: TopicIdPartition) -> Option<&TopicPartition> {
+        self.ledger.name_of(id)
+    }
+
+    /// The partition that a request to `machine` means by `log`.
+    pub(super) fn id_of(&self, machine: usize, log: &LogName) -> Option<TopicIdPartition> {
+        if log.topic_id.is_zero() {
+            let name = format!("{}-{}", log.topic, log.partition);
+            return self.ledger.opened_on(machine, name);
+        }
+        Some(TopicIdPartition {
+            topic_id: log.topic_id,
+            partition: PartitionIndex(log.partition),
+        })
+    }
+
+    /// How many partitions it has stopped following.
+    pub(super) fn forgotten(&self) -> usize {
+        self.ledger.forgotten()
+    }
+
+    /// The partitions that have lost records since the last call, each with the first one.
+    pub(super) fn take_losses(&mut self) -> Vec<(TopicIdPartition, Offset)> {
+        std::mem::take(&mut self.ledger.losses)
+    }
+
+    /// Why it does not judge the records of the partition `id`, if it does not.
+    pub(super) fn why_unjudged(&self, id: TopicIdPartition) -> Option<Unjudged> {
+        let ledger = &self.ledger;
+        if ledger.ignores_logs {
+            return Some(Unjudged::Copies);
+        }
+        if ledger.get(id).is_some() {
+            return None;
+        }
+
+        let excuses = &ledger.excuses;
+        Some(match ledger.name_of(id) {
+            Some(name) if excuses.is_beyond_promises(&name.to_string()) => Unjudged::BeyondPromises,
+            Some(name) if excuses.may_be_gone_from(name).is_some() => Unjudged::Lost,
+            _ => Unjudged::UnknownLog,
+        })
+    }
+
+    /// Whether the replica of `id` on `machine` may still have records that were lost.
+    pub(super) fn is_outdated(&self, id: TopicIdPartition, machine: usize) -> bool {
+        let partition = self.ledger.get(id);
+        partition.is_some_and(|partition| partition.outdated.contains(&machine))
     }
 
     /// Takes what a component shows at the virtual `time`.
@@ -111,7 +170,7 @@ impl Kafka {
 
     /// The end of what is committed in the partition `id`, as far as that is known.
     pub(super) fn committed_end(&self, id: TopicIdPartition) -> Offset {
-        let partition = self.ledger.get(id);
+        let partition = self.ledger.get_unless_rewound(id);
         partition.map_or(Offset::ZERO, |partition| partition.end())
     }
 }
@@ -143,6 +202,19 @@ const fn rule(
         guarantees,
         observes: &[],
         holds: WITHIN_PROMISES,
+    }
+}
+
+/// Such a rule about a single log. It holds even if other logs are corrupted beyond the promises,
+/// since the ledger forgets those.
+const fn log_rule(
+    id: &'static str,
+    guarantees: &'static [&'static str],
+    promise: &'static str,
+) -> Rule {
+    Rule {
+        holds: UNLESS_DISKS_LOST,
+        ..rule(id, guarantees, promise)
     }
 }
 

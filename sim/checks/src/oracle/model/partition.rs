@@ -15,7 +15,7 @@ use crate::oracle::state::written::{Batches, marker_in};
 
 pub(super) struct Partition {
     pub name: TopicPartition,
-    /// All that was ever committed.
+    /// All that was ever committed, unless it was lost with an excuse.
     pub batches: Vec<Arc<Batch>>,
     pub records: Vec<Record>,
     pub transactions: Vec<Transaction>,
@@ -33,6 +33,10 @@ pub(super) struct Partition {
     pub loaded_markers: BTreeSet<(ProducerId, Offset)>,
     /// The machines whose replica has been opened, and has not shown its state since.
     pub opening: BTreeSet<usize>,
+    /// The epoch of the last leader that has lacked committed records, with an excuse.
+    pub lost_in: Option<LeaderEpoch>,
+    /// The machines whose replica may still have those records.
+    pub outdated: BTreeSet<usize>,
     /// The states of the replica on each machine, each with the virtual time from which it held.
     pub views: BTreeMap<usize, Vec<(Duration, ReplicaView)>>,
 }
@@ -69,6 +73,8 @@ impl Partition {
             committed_in: BTreeMap::new(),
             loaded_markers: BTreeSet::new(),
             opening: BTreeSet::new(),
+            lost_in: None,
+            outdated: BTreeSet::new(),
             views: BTreeMap::new(),
         }
     }
@@ -97,6 +103,53 @@ impl Partition {
                 marker: None,
             }),
         }
+    }
+
+    /// How many of its batches the log `own` has too. A batch implies all earlier ones, since it has
+    /// the epoch of its leader.
+    pub(super) fn batches_in_common(&self, own: &Batches) -> usize {
+        let shorter = own.len().min(self.batches.len());
+        let is_same = |index: &usize| own[*index].header == self.batches[*index].header;
+        (0..shorter).rfind(is_same).map_or(0, |last| last + 1)
+    }
+
+    /// Gives up all but the first `kept` batches, because the leader of `epoch` lacks them. False if
+    /// cleaners, deletions or transactions have depended on them.
+    pub(super) fn rewind(&mut self, kept: usize, epoch: LeaderEpoch) -> bool {
+        let from = self.batches[kept].header.base_offset;
+        let is_plain = self.compacted.is_empty() && self.transactions.is_empty();
+        if !is_plain || self.deleted_below.max(self.offloaded_below) > from {
+            return false;
+        }
+
+        self.batches.truncate(kept);
+        self.records.retain(|record| record.offset < from);
+        self.committed_in.clear();
+        self.lost_in = Some(epoch);
+        self.outdated.extend(self.views.keys());
+        self.views.values_mut().for_each(Vec::clear);
+        true
+    }
+
+    /// Whether the replica on `machine` is followed. One that was outdated is again once its `own` log
+    /// has nothing that was lost.
+    pub(super) fn follows(
+        &mut self,
+        machine: usize,
+        view: &ReplicaView,
+        own: Option<&Batches>,
+    ) -> bool {
+        if !self.outdated.contains(&machine) {
+            return true;
+        }
+        let Some(own) = own.filter(|_| Some(view.leader_epoch) >= self.lost_in) else {
+            return false;
+        };
+
+        let common = self.batches_in_common(own);
+        let is_ahead =
+            common == self.batches.len() && (view.is_leader || view.last_epoch >= self.lost_in);
+        (common == own.len() || is_ahead) && self.outdated.remove(&machine)
     }
 
     /// The offset after the last committed record.
@@ -194,6 +247,11 @@ impl Partition {
     pub(super) fn views_since(&self, machine: usize, time: Duration) -> Vec<ReplicaView> {
         let views = self.views.get(&machine).map_or(&[][..], Vec::as_slice);
         let earlier = views.partition_point(|(since, _)| *since < time);
+
+        // Before its first known state, the replica may have answered with records that were lost.
+        if earlier == 0 && self.lost_in.is_some() {
+            return Vec::new();
+        }
         let current = &views[earlier.saturating_sub(1)..];
         current.iter().map(|(_, view)| *view).collect()
     }

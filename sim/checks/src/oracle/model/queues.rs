@@ -79,7 +79,7 @@ impl Queues {
         let key = &decision.epochs.key;
         let leader_epoch = decision.epochs.leader_epoch;
         let state_epoch = decision.epochs.state_epoch;
-        let log = ledger.get(TopicIdPartition {
+        let log = ledger.get_unless_rewound(TopicIdPartition {
             topic_id: key.topic_id,
             partition: key.partition,
         });

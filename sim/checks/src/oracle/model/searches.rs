@@ -9,11 +9,11 @@ use milena_wire::messages::list_offsets_request::ListOffsetsRequest;
 use super::fetches::STABLE_OFFSET;
 use super::ledger::{LATEST_BACK, LOG_START, Ledger};
 use super::partition::{Fate, Partition};
-use super::{Verdicts, rule};
+use super::{Verdicts, log_rule};
 use crate::observation::Reply;
 use crate::oracle::Rule;
 
-pub(crate) const BY_TIME: Rule = rule(
+pub(crate) const BY_TIME: Rule = log_rule(
     "by-time",
     &["D7"],
     "ListOffsets finds the first record that is new enough, or the first with the newest timestamp",

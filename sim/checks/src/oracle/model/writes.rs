@@ -11,7 +11,7 @@ use milena_wire::messages::produce_request::ProduceRequest;
 
 use super::ledger::Ledger;
 use super::partition::Partition;
-use super::{Verdicts, rule};
+use super::{Verdicts, log_rule, rule};
 use crate::observation::{Call, Reply};
 use crate::oracle::cause::logs::{SentBatch, batches};
 use crate::oracle::{Audit, Rule};
@@ -22,7 +22,7 @@ pub(crate) const CAUSE_SEQUENCE: Rule = rule(
     "A leader takes the next batch of a producer, answers a retry with its first offset, and refuses \
      any other sequence or an old epoch",
 );
-pub(crate) const LEDGER: Rule = rule(
+pub(crate) const LEDGER: Rule = log_rule(
     "ledger",
     &["L8"],
     "A batch that is acknowledged with acks=all is committed at the offset in the answer",

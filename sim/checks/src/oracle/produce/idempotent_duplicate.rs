@@ -115,13 +115,9 @@ mod tests {
             fires_in(&plan, &history).contains(&"idempotent-duplicate")
         };
 
-        assert!(!is_reported(cluster_plan(false), 1, vec![at(1, a)]));
-        assert!(is_reported(cluster_plan(false), 0, vec![at(1, a)]));
-        assert!(is_reported(
-            cluster_plan(false),
-            1,
-            vec![at(0, a), at(1, a)]
-        ));
+        assert!(!is_reported(cluster_plan(), 1, vec![at(1, a)]));
+        assert!(is_reported(cluster_plan(), 0, vec![at(1, a)]));
+        assert!(is_reported(cluster_plan(), 1, vec![at(0, a), at(1, a)]));
         let lone = Plan {
             acts: Vec::new(),
             ..plan()

@@ -5,9 +5,11 @@
 //! replicas are held against the highest one that any leader had.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use milena_types::Offset;
 
+use crate::excuses::Excuses;
 use crate::observation::Observation;
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::{Plan, PlanPartition};
@@ -24,19 +26,22 @@ pub(crate) const RULE: Rule = Rule {
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(InSync {
-        may_elect_uncleanly: plan.repairs_corruption(),
+        excuses: Arc::new(Excuses::none(plan)),
         committed: BTreeMap::new(),
     })
 }
 
 struct InSync {
-    /// Whether an operator may replace a corrupted leader by a replica that is not in sync.
-    may_elect_uncleanly: bool,
+    excuses: Arc<Excuses>,
     /// The highest high watermark of each partition so far.
     committed: BTreeMap<PlanPartition, Offset>,
 }
 
 impl Oracle for InSync {
+    fn excuse(&mut self, excuses: &Arc<Excuses>) {
+        self.excuses = excuses.clone();
+    }
+
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         let Observation::Standing {
             tp,
@@ -49,7 +54,8 @@ impl Oracle for InSync {
         };
 
         let committed = self.committed.entry(*tp).or_insert(Offset::ZERO);
-        if *high_watermark > *committed || self.may_elect_uncleanly {
+        // An operator may replace a corrupted leader by a replica that is not in sync.
+        if *high_watermark > *committed || self.excuses.is_repairing(Some(&tp.to_string())) {
             *committed = *high_watermark;
         }
 

@@ -1,8 +1,9 @@
 //! A client that ignores its throttle time gains nothing: the broker does not answer its connection
 //! before that time is over (A6).
 
-use milena_world::DRIFT_PPM_MAX;
+use std::sync::Arc;
 
+use crate::excuses::Excuses;
 use crate::observation::{Observation, OfAccess};
 use crate::oracle::{ALWAYS, Oracle, Rule};
 use crate::plan::Plan;
@@ -17,12 +18,8 @@ pub(crate) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
-    let has_drift = plan.faults.iter().any(|fault| fault.kind == "clock-drift");
-    let drift_ppm = if has_drift { DRIFT_PPM_MAX } else { 0 };
-    Box::new(Mute {
-        clock_speed: 1.0 + drift_ppm as f64 / 1e6,
-    })
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
+    Box::new(Mute { clock_speed: 1.0 })
 }
 
 struct Mute {
@@ -31,6 +28,10 @@ struct Mute {
 }
 
 impl Oracle for Mute {
+    fn excuse(&mut self, excuses: &Arc<Excuses>) {
+        self.clock_speed = 1.0 + excuses.fastest_drift_ppm() as f64 / 1e6;
+    }
+
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         match seen {
             Observation::Access(

@@ -4,9 +4,11 @@
 //! point looks like a torn tail, so records may be lost there.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use milena_types::Offset;
 
+use crate::excuses::Excuses;
 use crate::observation::{Observation, RecordId, Rot};
 use crate::oracle::leaders::Leaders;
 use crate::oracle::trimmed::Trimmed;
@@ -41,7 +43,8 @@ pub(super) struct CutInSilence {
     trimmed: Trimmed,
     /// Of each partition the acknowledged offsets, with their records and times.
     acked: BTreeMap<PlanPartition, BTreeMap<Offset, (RecordId, u64)>>,
-    /// The partitions that may lose records: unsynced ones, or above the recovery point.
+    excuses: Arc<Excuses>,
+    /// The partitions that may be corrupted above the recovery point.
     excused: BTreeSet<PlanPartition>,
     all_excused: bool,
     /// There are several nodes, and a new leader may know less than the one before.
@@ -51,18 +54,14 @@ pub(super) struct CutInSilence {
 
 impl CutInSilence {
     pub(super) fn new(plan: &Plan) -> CutInSilence {
-        let excused = plan
-            .partitions()
-            .filter(|tp| plan.may_lose_records(tp.topic))
-            .collect();
-
         CutInSilence {
             trimmed: Trimmed::new(plan),
             acked: BTreeMap::new(),
-            excused,
+            excuses: Arc::new(Excuses::none(plan)),
+            excused: BTreeSet::new(),
             all_excused: false,
             is_cluster: plan.nodes > 1,
-            leaders: Leaders::new(plan),
+            leaders: Leaders::of_partitions(),
         }
     }
 
@@ -85,11 +84,17 @@ impl CutInSilence {
     }
 
     fn is_excused(&self, tp: Option<PlanPartition>) -> bool {
-        self.all_excused || tp.is_some_and(|tp| self.excused.contains(&tp))
+        let may_have_lost = |tp| self.excused.contains(&tp) || self.excuses.may_have_lost(tp);
+        self.all_excused || tp.is_some_and(may_have_lost)
     }
 }
 
 impl Oracle for CutInSilence {
+    fn excuse(&mut self, excuses: &Arc<Excuses>) {
+        self.leaders.excuse(excuses);
+        self.excuses = excuses.clone();
+    }
+
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
         self.trimmed.observe(seen);
         self.leaders.observe(seen, tick);

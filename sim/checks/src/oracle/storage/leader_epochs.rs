@@ -2,14 +2,16 @@
 //! partition, in the checkpoint file, and in replies to ListOffsets, also after restarts.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use milena_log::epochs::EpochStart;
 use milena_types::{LeaderEpoch, Offset};
 
+use crate::excuses::Excuses;
 use crate::observation::{EpochsKnown, Observation};
 use crate::oracle::trimmed::Trimmed;
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
-use crate::plan::{Fault, Plan, PlanPartition};
+use crate::plan::{Plan, PlanPartition};
 
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
@@ -22,31 +24,30 @@ pub(crate) const RULE: Rule = Rule {
 
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
-    Box::new(LeaderEpochs {
-        trimmed: Trimmed::new(plan),
-        reported: BTreeMap::new(),
-        late_checkpoints: late_checkpoints(plan),
-    })
-}
-
-/// The tiered topics, if the plan damages checkpoints of epochs. A broker then learns the epochs of
-/// remote records again from their metadata, and may stop before it has written them.
-fn late_checkpoints(plan: &Plan) -> Vec<u16> {
-    let is_damage = |fault: &Fault| fault.args.iter().any(|arg| arg == ("file", "epochs"));
-    if !plan.faults.iter().any(is_damage) {
-        return Vec::new();
-    }
-
     let tiered = (0..)
         .zip(&plan.topics)
         .filter(|(_, topic)| topic.is_tiered());
-    tiered.map(|(index, _)| index).collect()
+    Box::new(LeaderEpochs {
+        trimmed: Trimmed::new(plan),
+        reported: BTreeMap::new(),
+        tiered: tiered.map(|(index, _)| index).collect(),
+        excuses: Arc::new(Excuses::none(plan)),
+    })
 }
 
 pub(super) struct LeaderEpochs {
     trimmed: Trimmed,
     reported: BTreeMap<PlanPartition, Vec<(Offset, LeaderEpoch)>>,
-    late_checkpoints: Vec<u16>,
+    tiered: Vec<u16>,
+    excuses: Arc<Excuses>,
+}
+
+impl LeaderEpochs {
+    /// Whether `tp` is tiered, and has lost a checkpoint of its epochs. A broker then learns the epochs
+    /// of remote records again from their metadata, and may stop before it has written them.
+    fn may_lack_epochs(&self, tp: PlanPartition) -> bool {
+        self.tiered.contains(&tp.topic) && self.excuses.has_lost_epochs(tp)
+    }
 }
 
 /// The start of each epoch of the batches.
@@ -147,6 +148,10 @@ fn check_incomplete(
 }
 
 impl Oracle for LeaderEpochs {
+    fn excuse(&mut self, excuses: &Arc<Excuses>) {
+        self.excuses = excuses.clone();
+    }
+
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         self.trimmed.observe(seen);
         match seen {
@@ -157,12 +162,12 @@ impl Oracle for LeaderEpochs {
                 known: EpochsKnown::Checkpoint(entries) | EpochsKnown::CheckpointStopped(entries),
                 batches,
                 ..
-            } if self.late_checkpoints.contains(&tp.topic) => {
+            } if self.may_lack_epochs(*tp) => {
                 check_incomplete(entries, batches).map_err(|problem| format!("{tp}: {problem}"))
             }
             // After such damage a broker may say that it does not know an epoch.
             Observation::EpochTold { tp, epoch, .. }
-                if *epoch == LeaderEpoch::UNKNOWN && self.late_checkpoints.contains(&tp.topic) =>
+                if *epoch == LeaderEpoch::UNKNOWN && self.may_lack_epochs(*tp) =>
             {
                 Ok(())
             }

@@ -227,7 +227,7 @@ mod tests {
             history.push(read_all(vec![at(0, record(2, 0)), at(1, record(2, 2))]));
             history.push(Observation::Log { tp: TP, batches });
 
-            let fired = fires_in(&cluster_plan(false), &history);
+            let fired = fires_in(&cluster_plan(), &history);
             assert_eq!(fired.contains(&"lost-in-term"), is_broken);
         }
     }

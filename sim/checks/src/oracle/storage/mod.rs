@@ -1,6 +1,7 @@
 //! Oracles of a log's files: what must be durable, and what recovery may trust.
 
 pub(super) mod acknowledged_lost;
+pub(super) mod bad_news;
 pub(super) mod clean_stop;
 pub(super) mod cut_in_silence;
 pub(super) mod effects_dropped;

@@ -124,7 +124,7 @@ pub(super) async fn window_from(
     broker: Option<(&Cluster, u64)>,
 ) -> Option<Window> {
     let cluster = &context.cluster;
-    if !cluster.plan().is_within_promises() {
+    if !cluster.excuses.now().is_within_promises() {
         return None;
     }
 

@@ -109,7 +109,7 @@ impl Batch {
     /// is refused, or producers must stop.
     pub(crate) async fn deliver(&self, actor: &Actor) -> Option<()> {
         // a replaced leader lacks what its successor has acknowledged
-        let may_be_old = actor.context.cluster.plan().may_have_two_leaders();
+        let may_be_old = || actor.context.cluster.excuses.now().has_had_two_leaders();
         while !actor.is_over() {
             match self.send(actor).await {
                 Some(ErrorCode::None) => return Some(()),
@@ -117,7 +117,7 @@ impl Batch {
                     actor.did("sent a batch again that had timed out")
                 }
                 Some(ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId)
-                    if !may_be_old =>
+                    if !may_be_old() =>
                 {
                     actor.report(OfTransaction::OutOfSequence(self.record));
                     break;

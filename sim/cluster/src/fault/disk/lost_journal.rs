@@ -82,6 +82,8 @@ async fn strike(cluster: Cluster, args: LostJournal) {
         return;
     }
 
+    disk.note_destroyed(JOURNAL);
+
     // the other logs must keep all their records
     let mut marked = disk.durable_names("");
     marked.retain(|dir| !durable_markers(&disk, dir).is_empty());

@@ -182,6 +182,7 @@ async fn strike(cluster: Cluster, args: Loss, reach: Reach) {
     match reach {
         Reach::Derived => cluster.did("side-file"),
         Reach::Any => {
+            files.keys().for_each(|path| disk.note_destroyed(path));
             cluster.observe(&Observation::Rotted {
                 tp: None,
                 rot: Rot::Vouched,

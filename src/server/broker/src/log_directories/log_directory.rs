@@ -8,10 +8,13 @@ use std::sync::{Arc, OnceLock};
 use milena_config::JournalSettings;
 use milena_log::names::{SIDELINED_EPOCHS, is_aside, is_rescue_dir};
 use milena_log::{Committer, Journal, JournalConfig, LogError, OffsetCheckpoint, RecoveryPoints};
+use milena_probe::audit;
 use milena_runtime::io::ErrorKind;
 use milena_runtime::sync::Notify;
 use milena_runtime::{Disk, Open, Runtime, Shared, Signal};
 use milena_types::{DirectoryId, Offset};
+
+use crate::partition::audit::BadNews;
 
 /// As [`JournalConfig::flood_rate`].
 const FLOOD_RATE: u64 = 64 << 20;
@@ -267,6 +270,10 @@ impl LogDirectory {
                 directory = self.disk.path(),
                 reason,
                 "log directory failed and is not used any more"
+            );
+            audit!(
+                &BadNews::FailedDirectory(self.disk.path().to_owned()),
+                reason.to_owned()
             );
             self.failed.raise();
         }

@@ -22,6 +22,7 @@ use crate::log_directories::log_directory::LogDirectory;
 use crate::maintenance::cleaning_schedule::{AfterFailure, CleaningSchedule, after_failure};
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
+use crate::partition::audit::BadNews;
 use crate::registration::Registration;
 
 /// A partition that may be cleaned, and its measurements.
@@ -244,6 +245,10 @@ impl Cleaner {
                     partition = %name,
                     %error,
                     "not cleaned; not trying again until the next start"
+                );
+                audit!(
+                    &BadNews::DamagedLog(partition.name.clone()),
+                    error.to_string()
                 );
                 self.schedule.with_now(|schedule| schedule.exclude(id));
                 partition

@@ -18,6 +18,8 @@ pub enum PartitionStep {
     Commits(Vec<NodeId>),
     /// It answers from this state from now on.
     Stands(ReplicaView),
+    /// It knows that some records of its log are damaged.
+    KnowsDamage,
     /// It is about to delete the records below this offset on request.
     Deletes(Offset),
     /// It may be about to delete its local records below this offset, since the store has them.
@@ -39,6 +41,19 @@ pub enum PartitionStep {
 /// beside the name of the log.
 #[derive(Clone, Copy, Debug)]
 pub struct LogDelay(pub Duration);
+
+/// Something that a broker reports about its own disks. It is shown beside its reason, a `String`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum BadNews {
+    /// The log directory with this path has failed.
+    FailedDirectory(String),
+    /// The node starts without the log directory with this path.
+    LeftOutDirectory(String),
+    /// The log of this partition is damaged.
+    DamagedLog(TopicPartition),
+    /// The log of this partition cannot be opened.
+    UnopenedLog(TopicPartition),
+}
 
 /// The state from which a replica answers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -66,6 +81,9 @@ impl State {
             &self.fetcher.partition,
             PartitionStep::Stands(self.replica_view())
         );
+        if self.view.is_damaged() {
+            audit!(&self.fetcher.partition, PartitionStep::KnowsDamage);
+        }
     }
 
     fn replica_view(&self) -> ReplicaView {

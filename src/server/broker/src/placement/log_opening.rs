@@ -13,7 +13,7 @@ use milena_types::{DirectoryId, Offset, TopicId, TopicIdPartition, TopicPartitio
 use crate::log_directories::LogDirectories;
 use crate::log_directories::log_directory::LogDirectory;
 use crate::partition::append::may_use_reserve;
-use crate::partition::audit::PartitionStep;
+use crate::partition::audit::{BadNews, PartitionStep};
 use crate::partition::condition::Completeness;
 use crate::partition::settings::BrokerSettings;
 use crate::partition::{Partition, PartitionServices};
@@ -123,6 +123,7 @@ impl LogOpening {
                 );
                 tracing::error!(partition = %wanted.name, reason, "partition out of service");
                 self.recorder.record_failed_log(&wanted.name, &reason);
+                audit!(&BadNews::UnopenedLog(wanted.name.clone()), reason);
                 return Hosted::Offline { can_retry };
             }
         };
@@ -370,6 +371,7 @@ impl LogOpening {
                     %error,
                     "the log is damaged, and is created again from the other replicas"
                 );
+                audit!(&BadNews::DamagedLog(wanted.name.clone()), error.to_string());
                 self.removal.delete_now(directory, &dir).await;
                 self.directories.count_log(directory);
                 return Ok((create(directory, &dir, topic_id, config).await?, true));
