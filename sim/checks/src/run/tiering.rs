@@ -6,7 +6,7 @@ use std::time::Duration;
 use milena_runtime::sync::oneshot;
 
 use super::wait::{TIMEOUT, in_time, last_client};
-use crate::cluster::TierAudit;
+use crate::cluster::{Cluster, TierAudit};
 use crate::observation::{Observation, TieredPartition};
 use crate::oracle::is_cleaned_up;
 use crate::workload::{RunContext, read_restored};
@@ -58,6 +58,7 @@ impl TierWatch {
         // A `buggify!` site lets writes of the metadata time out. After a few in a row, a leader
         // backs off for half a minute, so a long backlog would never be copied in time.
         cluster.world.stop_buggify();
+        undo_backward_jumps(cluster);
 
         let (runtime, client) = last_client(context);
         let read = async || read_restored(context, &client).await;
@@ -89,5 +90,22 @@ impl TierWatch {
         }
         cluster.did("tiering: came to rest");
         Ok(())
+    }
+}
+
+/// A segment that was written before its broker's clock went back seems to be from the future, and
+/// stays until the clock has caught up, as in Kafka. So the operator sets that clock forward again.
+fn undo_backward_jumps(cluster: &Cluster) {
+    for (node, member) in (0..).zip(cluster.members()) {
+        let jumps = cluster.plan().faults_of_nodes().filter(|fault| {
+            fault.kind == "clock-jump" && fault.node() == node && fault.args.get("client") == Ok(-1)
+        });
+        let back_ms: i64 = jumps
+            .filter_map(|jump| jump.args.get::<i64>("ms").ok())
+            .map(|ms| -ms.min(0))
+            .sum();
+        if back_ms > 0 {
+            member.node.jump_wall(back_ms);
+        }
     }
 }
