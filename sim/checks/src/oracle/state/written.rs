@@ -23,6 +23,8 @@ pub(crate) struct History {
     pub name: String,
     /// Some replica may have compacted the records below this offset.
     pub compacted_to: Offset,
+    /// A compaction may have removed a value because of a newer one below this offset.
+    replaced_below: Offset,
     /// The log of each leader, with what it has taken over. `None` if that is not known, as in a
     /// topic that was restored from an object store.
     logs: BTreeMap<LeaderEpoch, Option<Vec<Arc<Batch>>>>,
@@ -43,6 +45,10 @@ impl Written {
             LogStep::Compacts(end) => {
                 let history = self.history_mut(log);
                 history.compacted_to = history.compacted_to.max(*end);
+
+                // A cleaning reads the keys of all closed segments before it swaps in the first.
+                let active_base = log.segment_bases().pop().unwrap_or(*end);
+                history.replaced_below = history.replaced_below.max(active_base);
             }
             _ => {}
         }
@@ -152,11 +158,12 @@ impl History {
         self.logs.values().next_back()?.as_deref()
     }
 
-    /// What a reader has seen that has reached the committed offset `end`. `None` in the compacted
-    /// part, where a reader may have missed values that later records replace.
+    /// What a reader has seen that has reached the committed offset `end`. `None` if the reader may
+    /// have missed a value that a record after `end` replaces.
     pub fn read_to(&self, end: Offset) -> Option<&Batches> {
         let log = below(self.newest()?, end);
-        (end >= self.compacted_to && end_of(log) == end).then_some(log)
+        let has_all_values = end >= self.compacted_to.max(self.replaced_below);
+        (has_all_values && end_of(log) == end).then_some(log)
     }
 }
 
