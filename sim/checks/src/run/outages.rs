@@ -162,6 +162,8 @@ struct Watch {
     /// Since when each leader of the quorum has been without a majority, and when that was last
     /// reported.
     alone: BTreeMap<usize, (Duration, Duration)>,
+    /// Until when a `buggify!` site holds up some log.
+    log_delayed_until: Duration,
 }
 
 /// Starts the task that watches the cluster.
@@ -171,6 +173,7 @@ pub(super) fn watch_outages(context: &RunContext) {
         context: context.clone(),
         members,
         alone: BTreeMap::new(),
+        log_delayed_until: Duration::ZERO,
     };
 
     context.cluster.spawn("watch-outages", async move {
@@ -248,11 +251,13 @@ impl Watch {
     }
 
     /// A log that a `buggify!` site holds up explains the waits for it, until the delay ends.
-    fn note_delayed_logs(&self) {
+    fn note_delayed_logs(&mut self) {
         let context = &self.context;
         let now = context.cluster.world.now();
 
         for log in context.judge.take_delayed_logs() {
+            self.log_delayed_until = self.log_delayed_until.max(log.until);
+
             let span = log.until.saturating_sub(now);
             let name = &log.name;
             if !self.is_needed(name, log.machine) {
@@ -263,6 +268,14 @@ impl Watch {
                 context.disrupt(Scope::Coordinators, span);
             } else if let Some(tp) = PlanPartition::named(name) {
                 context.disrupt(Scope::Partition(tp), span);
+            }
+        }
+
+        // A stop waits for all logs, and nobody takes over from the only broker.
+        if now < self.log_delayed_until && context.cluster.plan().nodes == 1 {
+            let is_active = |image: &Image| image.is_active(NodeId(1));
+            if !context.cluster.metadata().with_image(is_active) {
+                context.disrupt(Scope::All, INTERVAL);
             }
         }
     }

@@ -8,7 +8,8 @@ use milena_batch::{Batch, BatchHeader};
 use milena_log::checkpoint::decode_offsets;
 use milena_log::clean::SWAP;
 use milena_log::names::{
-    DELETED_DIR_SUFFIX, LOG_STARTS, RECOVERY_POINTS, SegmentFile, base_of, restart_epochs_file,
+    DELETED_DIR_SUFFIX, LOG_STARTS, RECOVERY_POINTS, STRAY_DIR_SUFFIX, SegmentFile, base_of,
+    restart_epochs_file,
 };
 use milena_types::Offset;
 use milena_world::DiskControl;
@@ -38,11 +39,14 @@ fn must_exist(dir: &str, names: &[String], gone: &BTreeSet<String>) -> bool {
         return true;
     }
 
-    // A follower deletes its log to start again at offset 0.
+    // A follower deletes its log or sets it aside to start again at offset 0, and so does the
+    // recovery of a quorum.
     let prefix = format!("{dir}.");
+    let is_last_name =
+        |name: &str| name.ends_with(DELETED_DIR_SUFFIX) || name.ends_with(STRAY_DIR_SUFFIX);
     let is_replaced = names
         .iter()
-        .any(|name| name.starts_with(&prefix) && name.ends_with(DELETED_DIR_SUFFIX));
+        .any(|name| name.starts_with(&prefix) && is_last_name(name));
     !gone.contains(dir) && !is_recreated(dir) && !is_replaced
 }
 

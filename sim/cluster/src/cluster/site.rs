@@ -57,17 +57,6 @@ impl Cluster {
             gone.extend(self.metadata().with_topics(|topics| topics.removed.clone()));
         }
 
-        // The recovery of a quorum sets logs aside that differ from the chosen one.
-        if self.is_site() || self.plan.recovers_quorum() {
-            for name in disk.durable_names("") {
-                if let Some((dir, suffix)) = name.rsplit_once('.')
-                    && suffix.ends_with("-stray")
-                {
-                    gone.insert(dir.to_owned());
-                }
-            }
-        }
-
         let mut claims = durable_claims(disk, &gone);
         if self.plan.recovers_quorum() && self.member(|member| member.is_kept_down) {
             // The metadata log is lost, and the operator has not replaced it yet.
