@@ -469,6 +469,14 @@ async fn elect_uncleanly(context: &RunContext, plan: &Plan) -> Result<(), String
     let (runtime, client) = last_client(context);
     let deadline = runtime.now().monotonic.after(TIMEOUT);
 
+    // A broker that was cut off may be the only one with all records, and leads once it is back.
+    let metadata = context.cluster.metadata();
+    let are_all_back = || {
+        let mut members = context.cluster.members();
+        members.all(|member| metadata.with_image(|image| image.is_active(member.node_id())))
+    };
+    until(context, "a broker stays fenced", are_all_back).await?;
+
     let lossy = plan
         .partitions()
         .filter(|tp| plan.may_lose_records(tp.topic));
