@@ -85,6 +85,13 @@ impl Queues {
         });
 
         let leader = (audit.node.index(), key.clone());
+
+        // A load that began in an earlier epoch may end after that of the current one.
+        let current = self.leaders.get(&leader);
+        if current.is_some_and(|(newest, _)| *newest > leader_epoch) {
+            return None;
+        }
+
         if let ShareStep::Loaded = decision.step {
             let name = log.map_or(key.to_string(), |log| log.name.to_string());
             let title = format!("for group {}, {name}", key.group_id);
