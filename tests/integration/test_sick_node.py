@@ -163,14 +163,14 @@ def test_a_paused_controller_fences_nobody(lab: Lab) -> None:
 
 
 def test_a_paused_node_with_both_roles_gets_a_whole_session_after_the_election(lab: Lab) -> None:
-    cluster = Cluster(lab, 3, settings={"broker.session.timeout.ms": 6000, "controller.quorum.fetch.timeout.ms": 5000})
+    cluster = Cluster(lab, 3, settings={"broker.session.timeout.ms": 10000, "controller.quorum.fetch.timeout.ms": 9000})
     cluster.milena("topic", "create", "t", "--partitions", "3")
     leaders = [partition["leader"] for partition in partitions(cluster, "t")]
     active = cluster.nodes[int(json.loads(cluster.milena("cluster", "status", "--json"))["leader"])]
 
     # This is longer than a session, and far shorter than a session after an election.
     active.process.send_signal(signal.SIGSTOP)
-    time.sleep(7.5)
+    time.sleep(12.5)
     active.process.send_signal(signal.SIGCONT)
 
     cluster.milena("topic", "create", "later")

@@ -29,6 +29,11 @@ impl ConfigSources for ThisMachine {
             .map_err(|error| error.to_string())
     }
 
+    fn real_path(&self, path: &str) -> String {
+        let resolved = std::fs::canonicalize(path).unwrap_or_else(|_| path.into());
+        resolved.to_string_lossy().into_owned()
+    }
+
     fn file_within(&self, path: &str, rules: &PathRules) -> Result<Option<Vec<u8>>, String> {
         milena_host::read_confined(path, rules).map_err(|error| error.to_string())
     }

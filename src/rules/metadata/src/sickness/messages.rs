@@ -29,7 +29,13 @@ pub struct Symptoms {
     pub is_blocked: bool,
     /// The `min.insync.replicas` of its own settings, which the metadata may not show.
     pub min_insync_replicas: usize,
-    /// While it is sidelined: the partitions that it believes it leads.
+    /// Whether it may have acknowledged records that no follower has. Only a broker of an earlier
+    /// release, which knows no handovers, says no. A controller of such a release keeps a leader
+    /// that says yes and seems to have no claims.
+    pub acknowledges_alone: Option<bool>,
+    /// While it is sidelined: the partitions that it believes it leads. Earlier releases must not
+    /// read them, or they would replace it without asking.
+    #[serde(rename = "leads", alias = "claims")]
     pub claims: Vec<LeaderClaim>,
     /// The handovers that it was asked for, until it knows of a later leader epoch.
     pub handovers: Vec<Handover>,

@@ -346,6 +346,22 @@ fn a_leader_is_replaced_only_after_it_has_agreed() {
 }
 
 #[test]
+fn a_leader_of_an_earlier_release_is_replaced_only_if_it_has_no_lone_records() {
+    for (acknowledges_alone, leader) in [(true, 1), (false, 2)] {
+        let mut world = World::of_three();
+        let own = Symptoms {
+            acknowledges_alone: Some(acknowledges_alone),
+            ..symptoms(1, Full)
+        };
+        for _ in 0..40 {
+            world.live(1, [Paused, Well, Well]);
+            world.report(1, &own);
+        }
+        assert_eq!(world.leader_and_isr().0, leader);
+    }
+}
+
+#[test]
 fn a_late_agreement_to_a_withdrawn_request_replaces_no_leader() {
     let mut world = World::of_three();
     world.live(1, [Well; 3]);

@@ -34,6 +34,8 @@ const PACE_MAX: Duration = Duration::from_secs(1);
 const ALLOWANCE_MIN: usize = 10;
 /// The most refused batches that are remembered.
 const REFUSED_MAX: usize = 50_000;
+/// The most entries by which producers that have had their turn may get ahead of their user's pace.
+const FURTHER_ENTRIES_MAX: usize = 10_000;
 /// The most producers whose turn is remembered.
 const ADMITTED_MAX: usize = 10_000;
 /// A producer that has not repeated a refused batch for this long has given it up.
@@ -252,7 +254,12 @@ impl ProducerBudget {
         let paid_at = self.paid_at.entry(owner.principal.clone()).or_insert(now);
         let is_recent = |admitted_at: &Instant| now.since(*admitted_at) < RETRY_WITHIN;
         let has_had_turn = self.admitted.get(&producer).is_some_and(is_recent);
-        if !has_had_turn && *paid_at > now.after(pace * allowance as u32) {
+        let ahead_max = if has_had_turn {
+            allowance + FURTHER_ENTRIES_MAX
+        } else {
+            allowance
+        };
+        if *paid_at > now.after(pace * ahead_max as u32) {
             return false;
         }
         *paid_at = now.max(*paid_at).after(pace);
@@ -412,6 +419,13 @@ mod tests {
         let mut broker = Broker::flooded(|_| owner("ann", 1, "app"));
         assert_eq!(broker.held, 2001);
         assert!((5000..5100).all(|id| broker.send(owner("ann", 1, "shop"), id, 0)));
+    }
+
+    #[test]
+    fn a_producer_that_has_had_its_turn_cannot_create_entries_without_end() {
+        let shop = || owner("ann", 2, "shop");
+        let mut broker = Broker::flooded(|_| owner("ann", 1, "app"));
+        assert!(!(0..20_000).all(|index| broker.send_to(index, shop(), 5000, 0)));
     }
 
     #[test]

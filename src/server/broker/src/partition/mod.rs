@@ -455,6 +455,10 @@ impl Partition {
     fn react_without_answering(&self, state: &mut State, event: Event) -> Answers {
         tracing::trace!(partition = %self.name, ?event, "replica");
         milena_probe::tell!(self, &event);
+        if let Event::Truncated { log_end } = &event {
+            state.lone_end = state.lone_end.min(log_end.offset());
+        }
+
         let is_append = matches!(event, Event::Appended { .. });
         let is_progress = is_progress_of_replicas(&event, &state.replica);
         let isr_before = state.isr_size();

@@ -133,6 +133,7 @@ impl SicknessWatch {
             is_blocked: self.is_blocked(lane).await,
             unreachable: self.peers.unreachable(),
             min_insync_replicas: self.min_insync_replicas,
+            acknowledges_alone: Some(true),
             ..Symptoms::default()
         };
         for watch in &self.disks {
