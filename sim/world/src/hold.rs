@@ -6,7 +6,7 @@
 use milena_runtime::sync::oneshot;
 
 use crate::node::Node;
-use crate::state::holds::HoldState;
+use crate::state::holds::{HoldState, Place};
 
 /// Holds a task until it is dropped.
 pub struct Hold {
@@ -17,6 +17,21 @@ pub struct Hold {
 impl Node {
     /// Waits until a task of this node reaches a mark that `is_wanted`, and holds that task.
     pub async fn hold_at_mark(&self, is_wanted: impl Fn(&str) -> bool + Send + 'static) -> Hold {
+        self.hold_at(move |place| matches!(place, Place::Mark(mark) if is_wanted(mark)))
+            .await
+    }
+
+    /// Holds the first task of this node that is about to run and whose name `is_wanted`. Whatever
+    /// it has waited for seems to take longer.
+    pub async fn hold_in_wait(
+        &self,
+        mut is_wanted: impl FnMut(&'static str) -> bool + Send + 'static,
+    ) -> Hold {
+        self.hold_at(move |place| matches!(place, Place::Wait(task) if is_wanted(task)))
+            .await
+    }
+
+    async fn hold_at(&self, is_wanted: impl FnMut(Place) -> bool + Send + 'static) -> Hold {
         // Made before the wait, so that a caller that stops waiting leaves nothing armed.
         let hold = Hold {
             node: self.clone(),

@@ -6,7 +6,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::thread::LocalKey;
 
-use milena_probe::Hook;
+use milena_probe::{Check, Hook};
+use milena_runtime::Lane;
 use milena_runtime::sync::oneshot;
 
 use crate::cost::Charge;
@@ -14,6 +15,7 @@ use crate::entropy::{Ratio, Salt};
 use crate::fact::WorldFact;
 use crate::node::Node;
 use crate::state::DRIVER;
+use crate::state::holds::Place;
 use crate::trace::digest;
 use crate::world::World;
 
@@ -22,11 +24,14 @@ const EXPENSIVE: Ratio = Ratio::new(1, 20);
 
 /// Gets the node, the state and the step of an `audit!`.
 type Auditor = Box<dyn FnMut(&Node, &dyn Any, &dyn Any)>;
+/// Gets the node and the lane of a `verify!`, and says whether it fails.
+type Spoiler = Box<dyn FnMut(&Node, Lane, Check) -> bool>;
 
 thread_local! {
     /// Every run has a thread of its own.
     static AUDITOR: RefCell<Option<Auditor>> = const { RefCell::new(None) };
     static LISTENER: RefCell<Option<Auditor>> = const { RefCell::new(None) };
+    static SPOILERS: RefCell<Vec<Spoiler>> = const { RefCell::new(Vec::new()) };
 }
 
 impl World {
@@ -54,6 +59,17 @@ impl World {
     /// It must not change the run, so it does not make a run audited that has no auditor.
     pub fn set_listener(&self, listener: impl FnMut(&Node, &dyn Any, &dyn Any) + 'static) {
         LISTENER.set(Some(Box::new(listener)));
+    }
+
+    /// From now on each `verify!` whose condition holds asks `spoiler`, with its node and its lane.
+    /// If the answer is yes, it fails as in production. One that fails by itself still panics.
+    pub fn add_spoiler(&self, spoiler: impl FnMut(&Node, Lane, Check) -> bool + 'static) {
+        SPOILERS.with_borrow_mut(|all| all.push(Box::new(spoiler)));
+    }
+
+    /// The number of the task that is running.
+    pub fn running_task(&self) -> u64 {
+        self.lock().running_task.0
     }
 
     /// Waits until a node reaches the mark `name`, and returns that node before virtual time goes
@@ -112,7 +128,8 @@ impl Hook for Probe {
         *state.marks.passed.entry(name).or_default() += 1;
         let node = state.turn_of;
         state.marks.reached(name, node);
-        state.hold_if_wanted(name);
+        let task = state.running_task;
+        state.hold_if_wanted(node, task, Place::Mark(name));
         state.note(DRIVER, "mark", &[digest(name.as_bytes())], || {
             name.to_owned()
         });
@@ -147,6 +164,22 @@ impl Hook for Probe {
     fn tell(&self, state: &dyn Any, step: &dyn Any) {
         self.pass_to(&LISTENER, state, step);
     }
+
+    fn spoils(&self, check: Check) -> bool {
+        SPOILERS.with_borrow_mut(|spoilers| {
+            if spoilers.is_empty() {
+                return false;
+            }
+
+            let state = self.0.lock();
+            let (index, lane) = (state.turn_of, state.running_lane);
+            drop(state);
+
+            let node = Node::new(self.0.clone(), index);
+            let mut all = spoilers.iter_mut();
+            all.any(|spoiler| spoiler(&node, lane, check))
+        })
+    }
 }
 
 impl Probe {
@@ -178,5 +211,6 @@ pub(crate) fn install(world: &World) {
 pub(crate) fn remove() {
     AUDITOR.take();
     LISTENER.take();
+    SPOILERS.take();
     milena_probe::install(None);
 }

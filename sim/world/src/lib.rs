@@ -79,7 +79,7 @@ pub use failure::{Failure, without_build_paths};
 pub use hold::Hold;
 pub use net::{CONNECT_TIMEOUT_NS, Frame, SEND_FILE_CHUNK, Side, Tap};
 pub use node::{Node, start};
-pub use objects::{Bucket, STORE_TIMEOUT};
+pub use objects::{Bucket, STORE_CALL, STORE_TIMEOUT};
 pub use options::{Options, WINDOW};
 pub use run::{RunResult, run, run_with};
 pub use shuffled::block_on;

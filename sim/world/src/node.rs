@@ -335,6 +335,13 @@ impl Node {
         state.note(self.index, "calls-block", &[], String::new);
     }
 
+    /// Lets its processes see `count` cores from now on. Their tasks still run one at a time.
+    pub fn set_cores(&self, count: usize) {
+        let mut state = self.world.lock();
+        state.nodes[self.index].cores = count.max(1);
+        state.note(self.index, "cores", &[count as u64], || count.to_string());
+    }
+
     /// Blocks the threads of `lane` until [`Node::unblock_lane`] or the end of the process. Its
     /// tasks do not run, and the sockets that they have opened receive nothing, whoever has them
     /// now. Does nothing if no process runs.

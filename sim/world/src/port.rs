@@ -11,6 +11,7 @@ use milena_types::{Instant, Timestamp};
 use crate::entropy::{Ratio, Salt, Stream};
 use crate::executor::{Delay, nanos, now_ns};
 use crate::state::DRIVER;
+use crate::trace::mix;
 use crate::world::World;
 use crate::{own_thread, task};
 
@@ -113,6 +114,10 @@ impl Tasks for Port {
             job();
         })
     }
+
+    fn parallelism(&self) -> usize {
+        self.world.lock().nodes[self.node].cores
+    }
 }
 
 impl Entropy for Port {
@@ -144,6 +149,12 @@ impl Interleave for Port {
 
         let yields = state.draw_between(Salt::Interleave, DRIVER, (1, YIELDS_MAX));
         Some(Box::pin(yield_now(yields)))
+    }
+
+    /// Each turn of a task may be on another thread.
+    fn thread(&self) -> usize {
+        let state = self.world.lock();
+        mix(state.options.seed, state.trace.polls()) as usize
     }
 }
 

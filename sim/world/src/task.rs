@@ -14,6 +14,7 @@ use crate::cost::{Charge, Payer};
 use crate::executor::{self, now_ns};
 use crate::fact::WorldFact;
 use crate::failure::{Failure, last_panic};
+use crate::state::holds::Place;
 use crate::state::slot::Slot;
 use crate::state::threads::Thread;
 use crate::trace::{TurnGuard, WakeSource, last_event};
@@ -66,6 +67,7 @@ impl Polled {
         if threads.must_wait(self.thread, cx.waker()) {
             return Turn::Wait;
         }
+        state.hold_if_wanted(self.node, (self.number, self.name), Place::Wait(self.name));
         if let Some(parked) = state.hold_of(self.number) {
             *parked = Some(cx.waker().clone());
             return Turn::Wait;

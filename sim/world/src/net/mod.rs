@@ -18,7 +18,7 @@ pub use tap::{Frame, Tap};
 use crate::executor::nanos;
 use crate::node::Node;
 use crate::state::DRIVER;
-use crate::state::network::connection::CLIENT;
+use crate::state::network::connection::{CLIENT, SERVER};
 use crate::trace::digest;
 use crate::world::World;
 
@@ -42,6 +42,11 @@ impl World {
     /// way, so that they arrive at `until` or later. False if it no longer exists.
     pub fn hold_requests(&self, connection: u64, until: Duration) -> bool {
         self.lock().hold_side(connection, CLIENT, nanos(until))
+    }
+
+    /// As [`World::hold_requests`], for the responses.
+    pub fn hold_responses(&self, connection: u64, until: Duration) -> bool {
+        self.lock().hold_side(connection, SERVER, nanos(until))
     }
 
     /// Resets the connection with this number, if it still exists.

@@ -7,4 +7,4 @@ mod bucket;
 mod seam;
 
 pub use bucket::Bucket;
-pub use seam::STORE_TIMEOUT;
+pub use seam::{STORE_CALL, STORE_TIMEOUT};

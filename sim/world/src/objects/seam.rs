@@ -20,6 +20,8 @@ use crate::port::Port;
 use crate::state::buckets::{StoreChange, StoreFaults};
 use crate::trace::digest;
 
+/// The mark that a node reaches when it begins a call to an object store.
+pub const STORE_CALL: &str = "store: a call begins";
 /// After this time a call to a store that does not answer fails.
 pub const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -103,6 +105,7 @@ impl Store {
             }
             let numbers = [digest(key.as_bytes())];
             state.note(self.port.node, kind, &numbers, || key.to_owned());
+            state.marks.reached(STORE_CALL, self.port.node);
         }
         self.bucket.with(|bucket| bucket.stats.calls += 1);
 

@@ -7,17 +7,26 @@ use milena_runtime::sync::oneshot;
 
 use super::State;
 
-/// Says by the name of a mark whether a task is held there.
-pub(crate) type MarkFilter = Box<dyn Fn(&str) -> bool + Send>;
+/// A place at which a task can be held.
+#[derive(Clone, Copy)]
+pub(crate) enum Place {
+    /// The mark with this name.
+    Mark(&'static str),
+    /// The end of any wait of a task with this name.
+    Wait(&'static str),
+}
+
+/// Says whether a task is held at a place.
+pub(crate) type PlaceFilter = Box<dyn FnMut(Place) -> bool + Send>;
 
 /// All holds by their serial number.
 pub(crate) type Holds = BTreeMap<u64, HoldState>;
 
 pub(crate) enum HoldState {
-    /// No task of `node` has reached a wanted mark yet.
+    /// No task of `node` has reached a wanted place yet.
     Armed {
         node: usize,
-        is_wanted: MarkFilter,
+        is_wanted: PlaceFilter,
         caught: oneshot::Sender<()>,
     },
     /// `task` gets no turn. `parked` is set once it has missed one.
@@ -25,14 +34,19 @@ pub(crate) enum HoldState {
 }
 
 impl State {
-    /// Holds the running task if a fault waits for `mark` on its node.
-    pub(crate) fn hold_if_wanted(&mut self, mark: &'static str) {
-        let (task, name) = self.running_task;
-        let wanted = self.holds.values_mut().find(|hold| match hold {
-            HoldState::Armed {
-                node, is_wanted, ..
-            } => *node == self.turn_of && is_wanted(mark),
-            HoldState::Holding { .. } => false,
+    /// Holds `task` if a fault waits for `place` on its `node`.
+    pub(crate) fn hold_if_wanted(&mut self, node: usize, task: (u64, &str), place: Place) {
+        let (task, name) = task;
+        let wanted = self.holds.values_mut().find_map(|hold| {
+            let is_here = match hold {
+                HoldState::Armed {
+                    node: own,
+                    is_wanted,
+                    ..
+                } => *own == node && is_wanted(place),
+                HoldState::Holding { .. } => false,
+            };
+            is_here.then_some(hold)
         });
         let Some(hold) = wanted else {
             return;
@@ -43,8 +57,9 @@ impl State {
             // The fault may have stopped waiting.
             let _ = caught.send(());
         }
-        self.note(self.turn_of, "task-held", &[task], || {
-            format!("task {task} {name}, after \"{mark}\"")
+        self.note(node, "task-held", &[task], || match place {
+            Place::Mark(mark) => format!("task {task} {name}, after \"{mark}\""),
+            Place::Wait(_) => format!("task {task} {name}, in a wait"),
         });
     }
 

@@ -49,6 +49,8 @@ pub(crate) struct NodeState {
     pub(crate) parked: Vec<Waker>,
     pub(crate) tasks: BTreeMap<u64, Arc<Slot>>,
     pub(crate) threads: BlockedThreads,
+    /// The number of cores that its processes see.
+    pub(crate) cores: usize,
     /// Whether calls to its disks block their threads.
     pub(crate) calls_block: bool,
     /// Whether the costs of its tasks are counted.
@@ -75,6 +77,7 @@ impl NodeState {
             parked: Vec::new(),
             tasks: BTreeMap::new(),
             threads: BlockedThreads::default(),
+            cores: 1,
             calls_block: false,
             is_counted: false,
             clocks: Clocks::start(0, 0, 0),

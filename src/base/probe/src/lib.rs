@@ -13,7 +13,7 @@
 //! - `tell!` shows the simulator a step that no check needs, for the readers of a run.
 //!
 //! Only `sim` installs a hook. Without one, `always!` and `verify!` evaluate their condition, and
-//! every other macro costs one predictable branch. This crate has no dependencies.
+//! asking for the hook costs one predictable branch. This crate has no dependencies.
 
 mod digest;
 
@@ -42,6 +42,21 @@ pub trait Hook {
     fn audit(&self, _state: &dyn Any, _step: &dyn Any) {}
     /// A `tell!` shows a step, and who takes it.
     fn tell(&self, _who: &dyn Any, _step: &dyn Any) {}
+    /// Whether a `verify!` fails as in production, although its condition holds.
+    fn spoils(&self, _check: Check) -> bool {
+        false
+    }
+}
+
+/// A `verify!` whose condition holds.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Check {
+    /// The path of its module.
+    pub module: &'static str,
+    /// The text of its condition.
+    pub condition: &'static str,
+    /// Whether a [`contain`] would return its failure.
+    pub is_contained: bool,
 }
 
 /// A `verify!` whose condition was false.
@@ -56,8 +71,12 @@ impl fmt::Display for Violation {
 
 thread_local! {
     static HOOK: RefCell<Option<Rc<dyn Hook>>> = const { RefCell::new(None) };
-    /// The first violation since the innermost [`contain`] began.
-    static VIOLATION: RefCell<Option<Violation>> = const { RefCell::new(None) };
+    /// The innermost [`contain`] that is running.
+    static CONTAINER: RefCell<Option<Container>> = const { RefCell::new(None) };
+}
+
+struct Container {
+    first: Option<Violation>,
 }
 
 static REPORT: OnceLock<fn(&Violation)> = OnceLock::new();
@@ -72,9 +91,19 @@ pub fn survive_violations(report: fn(&Violation)) {
 /// Runs `step`, and returns its result with the first `verify!` that failed in it. After a failure
 /// the caller must not act on the result, and must stop using the state that `step` worked on.
 pub fn contain<T>(step: impl FnOnce() -> T) -> (T, Option<Violation>) {
-    let outer = VIOLATION.take();
+    let outer = CONTAINER.replace(Some(Container { first: None }));
     let result = step();
-    (result, VIOLATION.replace(outer))
+    let own = CONTAINER.replace(outer);
+    (result, own.and_then(|container| container.first))
+}
+
+/// Gives `violation` to the innermost [`contain`], if there is one.
+fn keep(violation: Violation) {
+    CONTAINER.with_borrow_mut(|container| {
+        if let Some(container) = container {
+            container.first.get_or_insert(violation);
+        }
+    });
 }
 
 /// The place of one `verify!`.
@@ -104,9 +133,7 @@ impl Site {
         if count.is_power_of_two() {
             report(&violation);
         }
-        VIOLATION.with_borrow_mut(|first| {
-            first.get_or_insert(violation);
-        });
+        keep(violation);
     }
 }
 
@@ -129,6 +156,25 @@ pub fn mark(name: &'static str) {
 #[doc(hidden)]
 pub fn fires(name: &'static str) -> bool {
     hook().is_some_and(|hook| hook.buggify(name))
+}
+
+#[doc(hidden)]
+pub fn is_spoiled(module: &'static str, condition: &'static str) -> bool {
+    let Some(hook) = hook() else {
+        return false;
+    };
+
+    let is_spoiled = hook.spoils(Check {
+        module,
+        condition,
+        is_contained: CONTAINER.with_borrow(Option::is_some),
+    });
+    if is_spoiled {
+        keep(Violation(
+            format!("invariant broken: {condition}: a fault of the simulator").into(),
+        ));
+    }
+    is_spoiled
 }
 
 #[doc(hidden)]
@@ -176,12 +222,13 @@ macro_rules! always {
 /// holds. Every replica gets the same data, so a panic would end them all.
 ///
 /// A failure panics in the simulator and in tests. In production it is logged, the enclosing
-/// [`contain`] returns it, and the code goes on: what follows must not panic.
+/// [`contain`] returns it, and the code goes on: what follows must not panic. To test that, the
+/// simulator may let a `verify!` fail whose condition holds ([`Hook::spoils`]).
 #[macro_export]
 macro_rules! verify {
     ($condition:expr, $($message:tt)+) => {
         if $condition {
-            true
+            !$crate::is_spoiled(module_path!(), stringify!($condition))
         } else {
             static SITE: $crate::Site = $crate::Site::new();
             SITE.fail(stringify!($condition), format_args!($($message)+));
@@ -258,6 +305,7 @@ mod tests {
     struct Spy {
         marks: RefCell<Vec<&'static str>>,
         fires: Cell<bool>,
+        checks: RefCell<Vec<Check>>,
     }
 
     impl Hook for Spy {
@@ -268,6 +316,10 @@ mod tests {
             self.fires.get()
         }
         fn expensive(&self) -> bool {
+            self.fires.get()
+        }
+        fn spoils(&self, check: Check) -> bool {
+            self.checks.borrow_mut().push(check);
             self.fires.get()
         }
     }
@@ -322,6 +374,22 @@ mod tests {
 
         install(Some(Rc::new(Spy::default())));
         assert!(std::panic::catch_unwind(|| contain(|| is_even(1))).is_err());
+    }
+
+    #[test]
+    fn a_hook_lets_a_true_condition_fail_as_in_production() {
+        let is_even = |number: u32| verify!(number.is_multiple_of(2), "{number} is odd");
+        let spy = Rc::new(Spy::default());
+        install(Some(spy.clone()));
+        assert!(is_even(2));
+
+        spy.fires.set(true);
+        let (holds, violation) = contain(|| is_even(2));
+        assert!(!holds && violation.is_some());
+
+        let checks = spy.checks.take();
+        assert_eq!(checks[0].module, "milena_probe::tests");
+        assert!(!checks[0].is_contained && checks[1].is_contained);
     }
 
     #[test]

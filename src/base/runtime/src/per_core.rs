@@ -1,15 +1,20 @@
 //! Values that every request changes. If all cores changed the same one, each change would have to
 //! fetch it from the cache of another core.
 
+use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::Runtime;
+use crate::{Interleave, Runtime};
 
 /// Several values of one kind, so that threads seldom use the same. They may, and a task may change
 /// its thread at any await, so no result may depend on which value it gets. Clones share the values.
-#[derive(Clone, Debug)]
-pub struct PerCore<T>(Arc<[T]>);
+#[derive(Clone)]
+pub struct PerCore<T> {
+    values: Arc<[T]>,
+    /// In the simulator, the seed decides on which thread a task seems to run.
+    interleave: Option<Arc<dyn Interleave>>,
+}
 
 /// A value that shares no cache line with others. Processors fetch lines of 64 bytes in pairs.
 #[derive(Default, Debug)]
@@ -25,22 +30,35 @@ thread_local! {
 impl<T> PerCore<T> {
     /// Makes each value with `new`.
     pub fn new(runtime: &Runtime, new: impl FnMut() -> T) -> PerCore<T> {
+        let cores = runtime.tasks.parallelism().max(1);
         let count = match runtime.interleave {
-            // A seed must give the same run on every thread.
-            Some(_) => 1,
+            Some(_) => cores,
             // Some threads other than the workers take a number too.
-            None => 2 * runtime.tasks.parallelism().max(1),
+            None => 2 * cores,
         };
-        PerCore(std::iter::repeat_with(new).take(count).collect())
+        PerCore {
+            values: std::iter::repeat_with(new).take(count).collect(),
+            interleave: runtime.interleave.clone(),
+        }
     }
 
     /// The value for the calling thread.
     pub fn here(&self) -> &T {
-        &self.0[THREAD.with(|number| number % self.0.len())]
+        let thread = match &self.interleave {
+            Some(interleave) => interleave.thread(),
+            None => THREAD.with(|number| *number),
+        };
+        &self.values[thread % self.values.len()]
     }
 
     /// All values.
     pub fn iter(&self) -> impl Iterator<Item = &T> {
-        self.0.iter()
+        self.values.iter()
+    }
+}
+
+impl<T: fmt::Debug> fmt::Debug for PerCore<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("PerCore").field(&self.values).finish()
     }
 }

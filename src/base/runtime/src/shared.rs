@@ -27,6 +27,11 @@ pub trait Interleave: Send + Sync + 'static {
 
     /// Called after every access.
     fn after_unlock(&self) {}
+
+    /// The number of the thread that the running task seems to have, for [`crate::PerCore`].
+    fn thread(&self) -> usize {
+        0
+    }
 }
 
 /// A value behind a lock, accessible only in closures. Clones share the value.
