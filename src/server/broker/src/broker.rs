@@ -516,7 +516,7 @@ impl Broker {
         closed.and(metadata_log)?;
 
         // a log that was never opened was not synced by this process, so the next start must read
-        // it (KAFKA-15375)
+        // it (KAFKA-15375); the same holds for one that has broken an invariant
         let node_id = self.config.server.node_id;
         if !self.snapshot().await.holds_all_of(node_id) {
             tracing::warn!("a log is not open, so the next start will check all logs");

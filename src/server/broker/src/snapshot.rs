@@ -101,7 +101,8 @@ impl Snapshot {
         self.hosted.contains_key(&id) || self.opening.contains_key(&id)
     }
 
-    /// Whether the logs of all partitions with a replica on `node`, which is this one, are open.
+    /// Whether the logs of all partitions with a replica on `node`, which is this one, are open, and
+    /// have broken no invariant.
     pub fn holds_all_of(&self, node: NodeId) -> bool {
         for topic in self.image.topics() {
             for (index, registered) in &topic.partitions {
@@ -109,8 +110,11 @@ impl Snapshot {
                     topic_id: topic.id,
                     partition: *index,
                 };
-                let is_online = matches!(self.hosted.get(&id), Some(Hosted::Online(_)));
-                if registered.replicas.contains(&node) && !is_online {
+                let is_sound = match self.hosted.get(&id) {
+                    Some(Hosted::Online(partition)) => !partition.is_stopped(),
+                    Some(Hosted::Offline { .. }) | None => false,
+                };
+                if registered.replicas.contains(&node) && !is_sound {
                     return false;
                 }
             }

@@ -399,6 +399,7 @@ impl Partition {
         let high_watermark = committed.high_watermark.offset();
         let stable = committed.last_stable_offset().offset();
         let dirt = log.dirty_section(cleaned_to, stable, &rules, self.runtime.clock.wall());
+        audit!(log, (rules, dirt));
         self.state
             .with(|state| {
                 state.dirty_ratio = dirt.ratio();

@@ -138,7 +138,7 @@ pub(super) async fn report(
             totals.offline += usize::from(matches!(hosted, Hosted::Offline { .. }));
             continue;
         };
-        if partition.directory().has_failed() || partition.is_stopped() {
+        if partition.is_out_of_service() {
             totals.offline += 1;
             continue;
         }

@@ -200,6 +200,10 @@ impl Partition {
                     self.release_reserve_for(Some(&error)).await;
                     return Err(self.refusal(error));
                 }
+                if log.violation().is_some() {
+                    self.show(log).await;
+                    return Err(ErrorCode::KafkaStorageError.into());
+                }
 
                 self.check_transactions(log, &batches, verification.as_ref(), leader_epoch)?;
                 let memory = &self.services.producer_memory;

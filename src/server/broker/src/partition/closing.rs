@@ -26,6 +26,11 @@ impl Partition {
             return Err(reason);
         }
 
+        // Closing saves indexes, epochs and producers, and the next start would trust them.
+        if self.is_stopped() {
+            return Ok(());
+        }
+
         log.close()
             .await
             .map(drop)

@@ -593,7 +593,7 @@ impl Partition {
     }
 
     async fn save_resume_point_of(&self, log: &mut Log) {
-        if self.directory().has_failed() || log.fenced().is_some() {
+        if self.is_out_of_service() || log.fenced().is_some() {
             return;
         }
 

@@ -2,10 +2,11 @@
 //!
 //! The replica then neither leads nor follows, and nothing reads, deletes or compacts its records.
 //! It steps back like a damaged one (`placement/damaged_replicas.rs`), so that another broker leads.
-//! The next start of the broker opens the log again.
+//! Nothing that the log has derived from its batches is saved any more, and a stop does not count as
+//! clean. So the next start of the broker recovers the log from its files.
 
 use milena_machine::React;
-use milena_probe::contain;
+use milena_probe::{audit, contain};
 use milena_replica::Event;
 use milena_types::ErrorCode;
 
@@ -14,8 +15,13 @@ use crate::partition::{Partition, State};
 
 impl Partition {
     /// Whether a broken invariant has taken this partition out of service.
-    pub(crate) fn is_stopped(&self) -> bool {
+    pub fn is_stopped(&self) -> bool {
         self.state.with_now(|state| state.violation.is_some())
+    }
+
+    /// Whether a broken invariant or the failure of its log directory has done that.
+    pub fn is_out_of_service(&self) -> bool {
+        self.directory().has_failed() || self.is_stopped()
     }
 
     /// Runs `step` if the partition is in service. A violation in `step` stops the partition.
@@ -45,6 +51,7 @@ impl Partition {
             reason = %violation,
             "partition out of service until the broker starts again; its log is kept"
         );
+        audit!(&self.id, violation.clone());
         state.has_resigned = true;
         self.services.directory_reports.add(self.id, ());
 
@@ -227,5 +234,28 @@ mod tests {
             );
             assert!(!sound.is_stopped() && !sound.directory().has_failed());
         });
+    }
+
+    #[test]
+    fn a_stopped_partition_saves_nothing_that_it_has_derived() {
+        milena_probe::survive_violations(|_| {});
+        let disk = CrashDisk::new(1);
+
+        block_on(async {
+            let partitions = partitions(&disk).await;
+            for partition in &partitions {
+                partition.change_leader(leads(1, &[NODE])).await;
+                produce(partition).await.unwrap();
+            }
+            partitions[0].change_leader(leads(2, &[FOLLOWER])).await;
+
+            for partition in &partitions {
+                partition.close().await.unwrap();
+            }
+        });
+
+        let mut snapshots = disk.paths();
+        snapshots.retain(|path| path.ends_with(".snapshot"));
+        assert_eq!(snapshots, ["orders-1/00000000000000000001.snapshot"]);
     }
 }

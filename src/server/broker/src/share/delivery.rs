@@ -253,6 +253,7 @@ impl Delivery {
 
     /// Logs that the core has broken an invariant, and returns the error that ends the delivery.
     pub(super) fn violated(&self, violation: &Violation) -> ShareError {
+        audit!(&self.key(), violation.clone());
         tracing::error!(
             group = %self.group_id,
             partition = %self.partition.name,

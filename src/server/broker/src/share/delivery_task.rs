@@ -100,26 +100,33 @@ async fn activate(delivery: &Arc<Delivery>, stored: &StoredState) -> Result<(), 
     let settings = settings(&snapshot, &delivery.group_id);
     let mut actions = Vec::new();
 
-    let core = if stored.start_offset < 0 {
+    let (loaded, violation) = if stored.start_offset < 0 {
         let config = snapshot.group_config(&delivery.group_id);
         let offset = first_offset(delivery, &config.share.auto_offset_reset).await?;
-        SharePartition::start_at(offset, settings, shares.runtime.now(), &mut actions)
+        let now = shares.runtime.now();
+        contain(|| {
+            Ok(SharePartition::start_at(
+                offset,
+                settings,
+                now,
+                &mut actions,
+            ))
+        })
     } else {
         let start = Offset(stored.start_offset);
         let now = shares.runtime.now();
-        let (loaded, violation) =
-            contain(|| SharePartition::load(start, &stored.batches, settings, now, &mut actions));
-        if let Some(violation) = violation {
-            return Err(delivery.violated(&violation));
-        }
-
-        loaded.map_err(|error| {
-            let reason = format!("the stored state of a share partition is invalid: {error}");
-            let partition = &delivery.partition.name;
-            tracing::error!(group = %delivery.group_id, %partition, "{reason}");
-            ShareError::because(ErrorCode::UnknownServerError, reason)
-        })?
+        contain(|| SharePartition::load(start, &stored.batches, settings, now, &mut actions))
     };
+    if let Some(violation) = violation {
+        return Err(delivery.violated(&violation));
+    }
+
+    let core = loaded.map_err(|error| {
+        let reason = format!("the stored state of a share partition is invalid: {error}");
+        let partition = &delivery.partition.name;
+        tracing::error!(group = %delivery.group_id, %partition, "{reason}");
+        ShareError::because(ErrorCode::UnknownServerError, reason)
+    })?;
 
     delivery.activate(core, stored.state_epoch, actions);
     Ok(())
