@@ -33,6 +33,8 @@ pub struct Excuses {
     /// The partitions that have got a leader from outside their ISR and ELR.
     elected_uncleanly: BTreeSet<String>,
     has_had_two_leaders: bool,
+    /// The nodes on which a fault has broken an invariant of a replica.
+    with_stopped_replicas: BTreeSet<u16>,
     /// Where the durable batches of each lazily synced log ended when the only node last started.
     kept: BTreeMap<String, Offset>,
 }
@@ -46,6 +48,8 @@ pub enum Circumstance {
     ElectedUncleanly(String),
     /// A broker still leads a partition that the controller has given to another one.
     TwoLeaders,
+    /// A fault breaks an invariant of a replica on this node, which then stops until a restart.
+    StoppedReplica(u16),
     /// The only node starts, and its disk has the batches of this log up to this offset.
     Kept(String, Offset),
 }
@@ -75,6 +79,7 @@ impl Excuses {
             is_unclean_election_asked: false,
             elected_uncleanly: BTreeSet::new(),
             has_had_two_leaders: false,
+            with_stopped_replicas: BTreeSet::new(),
             kept: BTreeMap::new(),
         }
     }
@@ -92,6 +97,7 @@ impl Excuses {
             Circumstance::UncleanElectionAsked => self.is_unclean_election_asked = true,
             Circumstance::ElectedUncleanly(name) => _ = self.elected_uncleanly.insert(name),
             Circumstance::TwoLeaders => self.has_had_two_leaders = true,
+            Circumstance::StoppedReplica(node) => _ = self.with_stopped_replicas.insert(node),
             Circumstance::Kept(name, end) => _ = self.kept.insert(name, end),
         }
     }
@@ -101,6 +107,7 @@ impl Excuses {
             Circumstance::UncleanElectionAsked => self.is_unclean_election_asked,
             Circumstance::ElectedUncleanly(name) => self.elected_uncleanly.contains(name),
             Circumstance::TwoLeaders => self.has_had_two_leaders,
+            Circumstance::StoppedReplica(node) => self.with_stopped_replicas.contains(node),
             Circumstance::Kept(name, end) => self.kept.get(name) == Some(end),
         }
     }
@@ -271,6 +278,7 @@ impl Excuses {
     pub fn may_lack_clean_stop(&self, node: u16) -> bool {
         let mut effects = self.effects_on(Machine::Node(node));
         effects.any(|effect| !matches!(effect, Effect::Drifted(_) | Effect::JumpedFrom(_)))
+            || self.with_stopped_replicas.contains(&node)
     }
 
     /// Whether one of several replicas of the log `name` is corrupted, which the others repair.
@@ -296,8 +304,8 @@ impl Excuses {
         self.hits().any(is_corrupted)
     }
 
-    /// Whether synced data of `node` is gone, or one of its disks has failed, so that it may need an
-    /// operator.
+    /// Whether synced data of `node` is gone, one of its disks has failed or a replica has stopped, so
+    /// that it may need an operator.
     pub fn may_need_operator(&self, node: u16) -> bool {
         let mut faults = self.plan.faults_of_nodes();
         let is_foreseen = faults.any(|fault| {
@@ -306,7 +314,9 @@ impl Excuses {
         });
 
         let mut hits = self.hits_of(node);
-        is_foreseen && hits.any(|hit| hit.fails() || hit.destroys_synced_data())
+        let has_struck = hits.any(|hit| hit.fails() || hit.destroys_synced_data())
+            || self.with_stopped_replicas.contains(&node);
+        is_foreseen && has_struck
     }
 
     /// How often `node` has lost the disk with its votes.

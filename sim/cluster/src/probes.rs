@@ -99,7 +99,7 @@ pub(crate) const SHARE_LEADER_STEPS: [Step; 7] = [
 pub(crate) const COPY_FINISHED: &str = "tier: a copy was finished";
 
 /// The steps of tiered storage.
-pub(crate) const TIER_STEPS: [Step; 8] = [
+pub(crate) const TIER_STEPS: [Step; 9] = [
     step("copy", "tier: a copy was started"),
     step("upload", "tier: a segment was uploaded"),
     step("finish", COPY_FINISHED),
@@ -108,6 +108,7 @@ pub(crate) const TIER_STEPS: [Step; 8] = [
     step("download", "tier: a follower has downloaded its state"),
     step("restart", "tier: a follower started from the store"),
     step("restore", "tier: a partition was restored"),
+    step("call", milena_world::STORE_CALL),
 ];
 
 #[cfg(test)]

@@ -105,6 +105,9 @@ pub(super) fn sums(outcome: &Outcome) -> BTreeMap<String, u64> {
     for (what, count) in &counts.did {
         all.insert(format!("did: {what}"), *count);
     }
+    for ((call, result), count) in &counts.between_nodes {
+        all.insert(format!("between nodes: {call}: {result}"), *count);
+    }
     for (oracle, count) in &counts.looks {
         all.insert(format!("looks: {oracle}"), *count);
     }

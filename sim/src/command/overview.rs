@@ -1,5 +1,7 @@
 //! What the seeds of a campaign have done and checked.
 
+use std::collections::BTreeMap;
+
 use crate::campaign::Tally;
 use crate::campaign::sums::{ACKNOWLEDGED, JUDGED, JUDGED_AT_FIRST, UNJUDGED};
 
@@ -59,6 +61,27 @@ pub(super) fn print(tally: &Tally) {
 
     if let Some(line) = judged(tally) {
         say!("judged:       {line}");
+    }
+}
+
+/// Prints the errors that each kind of request between nodes has met. Code that handles any other
+/// error of that request has not run.
+pub(super) fn print_node_calls(tally: &Tally) {
+    let mut met = BTreeMap::<&str, Vec<String>>::new();
+    for (name, _, runs) in tally.iter() {
+        let of_call = name.strip_prefix("between nodes: ");
+        if let Some((call, result)) = of_call.and_then(|rest| rest.split_once(": ")) {
+            met.entry(call)
+                .or_default()
+                .push(format!("{result} {runs}"));
+        }
+    }
+
+    if !met.is_empty() {
+        say!("requests between nodes, and in how many runs they had each result:");
+    }
+    for (call, results) in met {
+        say!("  {call}: {}", results.join(", "));
     }
 }
 

@@ -272,6 +272,9 @@ fn print(
         say!("least explained: in seed {seed} {stall}");
     }
 
+    if run.all || run.floors {
+        overview::print_node_calls(tally);
+    }
     overview::print(tally);
     failures.print();
     let seconds = progress.elapsed().as_secs_f64();

@@ -66,6 +66,8 @@ fn every_family_has_a_floor() {
             Chance::Aimed if family.name.starts_with("share-") => "queues.runs-per-1000",
             Chance::Aimed if family.name.starts_with("tier-") => "tiering.runs-per-1000",
             Chance::Aimed if family.name == "strike" => "cluster-runs-per-1000",
+            Chance::Aimed if family.name == "mid-call" => "cluster-runs-per-1000",
+            Chance::Aimed if family.name == "broken-invariant" => "runs-per-1000",
             Chance::Aimed if family.name == "tamper" => "storage.runs-per-1000",
             Chance::Aimed if family.name == "unregister" => "metadata.cluster-runs-per-1000",
             Chance::Aimed if family.name == "old-disk" => "replication.runs-per-1000",

@@ -1,6 +1,7 @@
 //! The tests of the simulator that `cargo test` runs. They are one program, since each would link
 //! the whole product.
 
+mod aimed_faults;
 mod app;
 mod background;
 mod bench;

@@ -359,9 +359,10 @@ mod tests {
             let plan = draw_focused(seed, if seed % 2 == 0 { 1 } else { 3 }, Focus::Unfocused);
             let has_settings = plan.properties(0, 0).contains("offsets.topic.");
             let provokes = plan.acts.iter().any(|act| act.kind == "provoke");
+            let has_many_groups = plan.to_string().contains(" of=groups");
             assert_eq!(
                 has_settings,
-                plan.uses_coordinators() || provokes || plan.is_copied(),
+                plan.uses_coordinators() || provokes || has_many_groups || plan.is_copied(),
                 "seed {seed}"
             );
             assert_eq!(plan.group_partitions().count() > 0, plan.has_groups());

@@ -7,6 +7,8 @@ mod budget;
 mod cascades;
 mod companions;
 mod consumer_groups;
+mod cores;
+mod features;
 mod focus;
 mod groups;
 mod healing;
@@ -15,6 +17,7 @@ mod limits;
 mod lossy_queue;
 mod machines;
 mod metadata;
+mod multitudes;
 mod outages;
 mod precautions;
 mod prices;
@@ -150,6 +153,9 @@ fn with_variations(mut plan: Plan, focus: Focus, scale: Option<Scale>) -> Plan {
         small::add_strikes(&mut plan);
     }
 
+    features::add_aimed_faults(&mut plan);
+    cores::add_cores(&mut plan);
+
     // Seeds of companions and of security have enough to do. And the operator of a run repairs
     // corruption only in the topics that it knows.
     let is_of_brokers = plan.services.is_empty() && !plan.is_secured();
@@ -164,6 +170,7 @@ fn with_variations(mut plan: Plan, focus: Focus, scale: Option<Scale>) -> Plan {
         limits::add_near_limits(&mut plan);
         limits::add_provocations(&mut plan);
         healing::add_healing(&mut plan);
+        multitudes::add_multitude(&mut plan);
     }
     // A drill compares its copy with topics and groups that nobody deletes.
     if !is_corrupted && !plan.has_steps() {

@@ -9,6 +9,7 @@ pub const OF_PHASES: &[Rule] = &[
     LONE_RECORDS,
     SKIPPED_JOB,
     SET_ASIDE,
+    STARVATION,
 ];
 /// The checks of a lifetime.
 pub const OF_LIFETIMES: &[Rule] = &[REQUEST_COST, RECOVERY_COST, MEMORY, EXPIRY, LEFTOVERS];
@@ -32,6 +33,11 @@ pub(crate) const SKIPPED_JOB: Rule = rule(
 pub(crate) const SET_ASIDE: Rule = rule(
     "set-aside",
     "No replica sets committed records aside, unless its topic may lose records",
+);
+pub(crate) const STARVATION: Rule = rule(
+    "starvation",
+    "Each consumer, share group, follower, cleaner, retention and tiering gets on with its work in \
+     each partition, unless a fault explains why not",
 );
 pub(crate) const REQUEST_COST: Rule = rule(
     "request-cost",

@@ -17,13 +17,15 @@ use milena_world::{Node, World};
 use super::cause::logs::batches;
 use super::coverage::{Acknowledged, Coverage, Unjudged};
 use super::model::{Kafka, Verdicts};
+use super::progress::turns::Turns;
+use super::state::contained::BrokenStep;
 use super::state::replay::records_in;
 use super::state::written::{Written, batches_in};
 use super::state::{AUDIT, Audit};
 use super::storage::acknowledged_lost;
 use super::topic::settings_asked;
 use super::{ORACLES, Oracle, Rule};
-use crate::cluster::{Cluster, CoordinatorAudit};
+use crate::cluster::{CallResult, Cluster, CoordinatorAudit, NodeCall};
 use crate::excuses::{Circumstance, CurrentExcuses, Excuses, METADATA_LOG, log_in};
 use crate::facts::note_observation;
 use crate::observation::{Observation, Observer, OfCompanion, OfMetadata, Reply, Rot, Stall};
@@ -73,6 +75,8 @@ pub struct Counts {
     pub least_explained: Option<Stall>,
     /// Operations of clients.
     pub did: BTreeMap<&'static str, u64>,
+    /// How often each kind of request between nodes has had each result.
+    pub between_nodes: BTreeMap<(NodeCall, CallResult), u64>,
     /// How many observations each oracle checked.
     pub looks: BTreeMap<&'static str, u64>,
     /// Rules that were broken while another one was tested.
@@ -129,6 +133,8 @@ struct State {
     forgotten: usize,
     /// The logs that `buggify!` sites have held up since they were last taken.
     delayed_logs: Vec<DelayedLog>,
+    turns: Turns,
+    broken_step: BrokenStep,
     only: Option<String>,
     tick: u64,
 }
@@ -156,6 +162,8 @@ impl Judge {
             coverage: Coverage::default(),
             forgotten: 0,
             delayed_logs: Vec::new(),
+            turns: Turns::default(),
+            broken_step: BrokenStep::default(),
             only: only.map(str::to_owned),
             tick: 0,
         };
@@ -293,6 +301,17 @@ impl Judge {
         self.with(|state| std::mem::take(&mut state.delayed_logs))
     }
 
+    /// Reads how many turns background jobs and queues have had. `read` must not use the judge.
+    pub(crate) fn with_turns<T>(&self, read: impl FnOnce(&Turns) -> T) -> T {
+        self.with(|state| read(&state.turns))
+    }
+
+    /// Counts what became of the requests between the nodes of `cluster`.
+    pub(crate) fn count_node_calls(&self, cluster: &Cluster) {
+        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        counts.between_nodes = cluster.node_calls.results();
+    }
+
     /// Takes an observation made on `node`.
     pub fn observe(&self, node: &Node, seen: &Observation) {
         if seen.is_traced() {
@@ -321,6 +340,10 @@ impl Observer for Judge {
 
 impl State {
     fn audit(&mut self, audit: &Audit, time: Duration, counts: &mut Counts) -> Vec<(Rule, String)> {
+        if self.broken_step.hides(audit) {
+            return Vec::new();
+        }
+
         if let Some((name, LogDelay(delay))) = audit.of::<TopicPartition, LogDelay>() {
             self.delayed_logs.push(DelayedLog {
                 name: name.clone(),
@@ -328,6 +351,7 @@ impl State {
                 until: time + *delay,
             });
         }
+        self.turns.audit(audit);
 
         self.note_unclean_elections(audit);
         self.update_excuses(counts);
@@ -370,6 +394,7 @@ impl State {
         counts: &mut Counts,
     ) -> Vec<(Rule, String)> {
         self.tick += 1;
+        self.turns.observe(seen);
         if let Observation::Asked(call) = seen
             && let Some(request) = call.request::<ElectLeadersRequest>()
             && request.election_type == UNCLEAN_ELECTION

@@ -169,6 +169,7 @@ oracles! {
     state::tier_metadata,
     state::registry_state,
     state::store_state,
+    state::contained,
     ;
     ledger: REPEATABLE_READ, COMMITTED_IN_SYNC, LOG_START, LATEST_BACK;
     writes: CAUSE_SEQUENCE, LEDGER;

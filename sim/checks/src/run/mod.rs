@@ -1,10 +1,12 @@
 //! Runs one plan: builds its cluster in a simulated world, and takes it through the phases of a
 //! run.
 
+mod backlogs;
 mod companions;
 mod first_offset;
 mod groups;
 mod health;
+mod hindrances;
 mod judged;
 mod lag_limit;
 mod lasting;

@@ -8,6 +8,8 @@ use milena_metadata::{Image, Partition};
 use milena_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use milena_types::{NodeId, TopicPartition};
 
+use super::backlogs::{self, judge_backlogs};
+use super::hindrances::Hindrances;
 use crate::cluster::Cluster;
 use crate::fault::impact::RETRANSMISSION;
 use crate::observation::{Observation, OfVoter};
@@ -178,6 +180,8 @@ pub(super) fn watch_outages(context: &RunContext) {
 
     context.cluster.spawn("watch-outages", async move {
         let mut before = Sample::of(&watch.members);
+        let mut hindrances = Hindrances::default();
+        let mut next_survey = Duration::ZERO;
         loop {
             let now = Sample::of(&watch.members);
             watch.note_changes(&before, &now);
@@ -185,6 +189,13 @@ pub(super) fn watch_outages(context: &RunContext) {
             watch.note_delayed_logs();
             watch.report_lone_leaders(&before, &now);
             before = now;
+
+            hindrances.note(&watch.context);
+            let time = watch.context.cluster.world.now();
+            if time >= next_survey {
+                next_survey = time + backlogs::INTERVAL;
+                judge_backlogs(&watch.context);
+            }
             watch.context.cluster.world.sleep(INTERVAL).await;
         }
     });

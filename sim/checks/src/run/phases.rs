@@ -9,6 +9,7 @@ use milena_sim_sites::{Precautions, Starter, Watch};
 use milena_types::{ErrorCode, Offset, TopicPartition};
 use milena_world::World;
 
+use super::backlogs::let_backlogs_move;
 use super::companions::check_companions;
 use super::first_offset::create_old_topics;
 use super::groups::check_groups;
@@ -91,6 +92,7 @@ pub(super) async fn run_phases(
         .await;
     repair_and_check(&context, &plan, tiers, precautions).await;
     check_nothing_set_aside(&context, &plan);
+    context.judge.count_node_calls(&cluster);
 }
 
 /// The phases after the faults.
@@ -375,6 +377,9 @@ async fn check_all(
         precautions.recover_quorum().await;
         until_serving(context, "not all nodes serve with a recovered quorum").await?;
     }
+
+    steps::multitude::until_complete(context).await;
+    let_backlogs_move(context).await;
 
     // The last restart of all nodes.
     match plan.last {

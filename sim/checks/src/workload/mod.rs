@@ -35,7 +35,7 @@ pub(crate) use operation::{
 pub use operation::{OPERATIONS, Operation, Work};
 pub(crate) use partitions::{probe, read_all, replicas, report_epochs, report_files};
 pub(crate) use produce::produce;
-pub(crate) use read::{PAUSE_AFTER_REPAIR, epoch_of_first, read};
+pub(crate) use read::{PAUSE_AFTER_REPAIR, READER_TIMEOUT, epoch_of_first, read};
 pub(crate) use topics::{create_topics, show_topics};
 
 use crate::plan::{PORT, Plan, PlanPartition};

@@ -14,6 +14,8 @@ use super::{RunContext, client, show_topics};
 use crate::observation::{Observation, Payload, ReadRecord};
 use crate::plan::{PlanPartition, Reader, ReaderKind};
 
+/// The time limit of a request.
+pub(crate) const READER_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a consumer waits after an error.
 const AFTER_ERROR: Duration = Duration::from_millis(50);
 /// The longest pause after the repair, so that consumers reach the ends soon.
@@ -29,7 +31,7 @@ pub(crate) async fn read(context: RunContext, runtime: Runtime, index: u16) {
     let name = format!("r{index}");
     let mut task = Reading {
         node: context.client_of(&runtime),
-        client: client(&context, &runtime, &name, Duration::from_secs(3)),
+        client: client(&context, &runtime, &name, READER_TIMEOUT),
         options: options(own),
         random: Stream::new(plan.seed, Salt::Workload, &name),
         context: context.clone(),
@@ -141,7 +143,7 @@ impl Reading {
                     Err(error) => {
                         let mut position = part.from;
                         worked = self.reset_offset(tp, &mut position, &error).await;
-                        self.note_skipped(index, tp, position);
+                        self.note_skipped(index, tp, part.from, position);
                         reader.seek(&part.partition, position);
                     }
                 }
@@ -163,8 +165,9 @@ impl Reading {
                 true
             }
             Err(error) => {
+                let from = *position;
                 let worked = self.reset_offset(tp, position, &error).await;
-                self.note_skipped(reader, tp, *position);
+                self.note_skipped(reader, tp, from, *position);
                 worked
             }
         }
@@ -172,7 +175,10 @@ impl Reading {
 
     /// Counts a reset to `position` as progress, if the log may lose records. After an unclean
     /// election it can end below its earlier start, and no fetch from there succeeds.
-    fn note_skipped(&self, reader: u16, tp: PlanPartition, position: Offset) {
+    fn note_skipped(&self, reader: u16, tp: PlanPartition, from: Offset, position: Offset) {
+        if position > from {
+            self.context.progress.was_reset(reader, tp);
+        }
         if self.context.cluster.excuses.now().may_have_lost(tp) {
             self.context.progress.reached(reader, tp, position);
         }

@@ -59,9 +59,13 @@ impl Cluster {
             number: 0,
         };
 
+        let nodes = Vec::from_iter(self.nodes().map(|member| member.node.index()));
         self.spawn("watch-client-traffic", async move {
             loop {
                 let frame = tap.next_frame().await;
+                if nodes.contains(&frame.from.index()) && nodes.contains(&frame.to.index()) {
+                    reader.cluster.node_calls.note(&frame, false);
+                }
                 if frame.is_request {
                     reader.request(&frame)
                 } else {

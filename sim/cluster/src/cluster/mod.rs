@@ -8,6 +8,7 @@ mod by_hand;
 pub(crate) mod client_traffic;
 mod coordinator_audit;
 mod durable_record;
+mod hindrances;
 mod inspect;
 pub mod journal;
 mod journal_checks;
@@ -15,6 +16,7 @@ mod knowledge;
 pub mod log_files;
 mod login;
 mod metadata_reader;
+mod node_calls;
 mod partition_changes;
 mod recovery_points;
 mod scripted;
@@ -48,8 +50,11 @@ use crate::plan::{CONTROLLER_PORT, Machine, Plan, PlanPartition};
 use client_traffic::ClientTraffic;
 pub use coordinator_audit::CoordinatorAudit;
 use durable_record::check_durable;
+pub use hindrances::Hindered;
 use log_files::{log_end, report_stopped_epochs};
 pub use metadata_reader::{MetadataPart, MetadataReader};
+pub(crate) use node_calls::Aim;
+pub use node_calls::{CallResult, NodeCall, NodeCalls};
 use recovery_points::durable_end;
 pub(crate) use recovery_points::{durable_claims, records_below};
 pub use tier_audit::TierAudit;
@@ -109,6 +114,8 @@ pub struct Cluster {
     pub client_traffic: ClientTraffic,
     /// What has struck the cluster, and what that allows.
     pub excuses: CurrentExcuses,
+    /// What the nodes send to each other.
+    pub node_calls: NodeCalls,
     /// The disk that a fault with this clone acts on.
     disk_index: u16,
     state: Arc<Mutex<State>>,
@@ -128,6 +135,7 @@ struct State {
     healed: bool,
     /// Client machines that stay broken forever, and how.
     broken_clients: BTreeMap<u16, String>,
+    hindrances: Vec<(Hindered, Duration)>,
 }
 
 /// The state of a node, or of an instance of a service.
@@ -220,6 +228,7 @@ impl Cluster {
             traffic: Traffic::default(),
             client_traffic: ClientTraffic::default(),
             excuses: CurrentExcuses::new(world, excuses),
+            node_calls: NodeCalls::default(),
             disk_index: 0,
             state: Arc::default(),
         };

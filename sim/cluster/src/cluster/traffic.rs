@@ -60,6 +60,9 @@ impl Traffic {
                     continue;
                 };
 
+                if id_of(&frame.to, &nodes).is_some() {
+                    reader.cluster.node_calls.note(&frame, true);
+                }
                 if frame.is_request {
                     reader.request(node, &frame)
                 } else {

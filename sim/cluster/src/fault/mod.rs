@@ -112,6 +112,8 @@ static TABLE: &[&Family] = &[
     &process::unregister::FAMILY,
     &disk::old_disk::FAMILY,
     &process::strike::FAMILY,
+    &network::mid_call::FAMILY,
+    &process::broken_invariant::FAMILY,
 ];
 
 fn kinds() -> impl Iterator<Item = &'static Kind> {

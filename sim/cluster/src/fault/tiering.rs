@@ -98,8 +98,8 @@ pub(crate) const STORE_FAULTS: Family = Family {
 /// The family for brokers.
 pub(crate) const STEP_FAULTS: Family = Family {
     name: TIER_STEP,
-    what: "a broker crashes or is cut off inside a copy, a deletion, a restore or a start from \
-           the store",
+    what: "a broker crashes or is cut off inside a copy, a deletion, a restore, a start from \
+           the store or any call to it",
     counter: "did: tier-step",
     chance: Chance::Aimed,
     draw: draw_steps,

@@ -361,7 +361,7 @@ impl Plan {
 
             match key {
                 "client" | "ms" => within(key, number, -NUMBER_MAX, NUMBER_MAX)?,
-                "other" => within(key, number, -1, NUMBER_MAX)?,
+                "other" | "api" => within(key, number, -1, NUMBER_MAX)?,
                 "ppm" => within(
                     key,
                     number,

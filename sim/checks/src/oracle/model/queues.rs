@@ -21,6 +21,7 @@ use super::deliveries::{
 use super::ledger::{GroupOffset, Ledger};
 use super::partition::Partition;
 use super::{Verdicts, rule};
+use crate::fault::process::broken_invariant::{Owner, Spoiled};
 use crate::observation::{self, Call, Reply};
 use crate::oracle::cause::errors_of_queue;
 use crate::oracle::{Audit, Rule};
@@ -55,6 +56,8 @@ pub(super) struct Queues {
     checked_letters: usize,
     /// The groups that have lost the state of a partition.
     deleted: BTreeSet<Str>,
+    /// The machines on which a fault has broken an invariant of a share partition.
+    broken: BTreeSet<usize>,
 }
 
 impl Queues {
@@ -73,6 +76,12 @@ impl Queues {
                 self.confirmed.retain(|(other, ..), _| *other != key);
                 self.deleted.insert(key.group_id);
             }
+        }
+
+        if let Some((spoiled, ())) = audit.of::<Spoiled, ()>()
+            && spoiled.owner == Owner::Queue
+        {
+            self.broken.insert(audit.node.index());
         }
 
         let (core, decision) = audit.of::<SharePartition, ShareDecision>()?;
@@ -194,7 +203,9 @@ impl Queues {
         if errors_of_queue(reply).any(|code| code == ErrorCode::UnknownServerError) {
             let group = group_of(&reply.call);
             let is_own = |deleted: &Str| group.as_ref().is_none_or(|group| group == deleted);
-            let has_cause = self.deleted.iter().any(is_own) || reply.call.has_deposed_leader;
+            let has_cause = self.deleted.iter().any(is_own)
+                || reply.call.has_deposed_leader
+                || self.broken.contains(&machine);
             verdicts.require(&CAUSE_SHARE, has_cause, || {
                 format!("{reply}, although no state of its group was deleted")
             });

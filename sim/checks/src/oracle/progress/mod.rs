@@ -6,3 +6,5 @@ pub(super) mod counters;
 pub(super) mod delay;
 pub(crate) mod disruptions;
 pub(super) mod liveness;
+pub(crate) mod starvation;
+pub(crate) mod turns;

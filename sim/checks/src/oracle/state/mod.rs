@@ -5,6 +5,7 @@
 //! with the same replay, and so with each other. To check a fence, an oracle sends a request with an
 //! old epoch to a copy of the state, so that a broken fence shows before any client needs it.
 
+pub(super) mod contained;
 pub(super) mod controller_fences;
 #[cfg(test)]
 pub(super) mod examples;

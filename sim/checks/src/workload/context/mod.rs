@@ -82,6 +82,8 @@ struct State {
     topics_made: usize,
     /// How far each consumer is, and how often it advanced.
     reached: BTreeMap<(u16, PlanPartition), (Offset, u32)>,
+    /// How often each consumer has skipped records that were deleted.
+    resets: BTreeMap<(u16, PlanPartition), u32>,
     /// Records below these offsets were requested to be deleted.
     deleted: BTreeMap<PlanPartition, Offset>,
     /// How many operators are removing a voter, and when the last one had finished.
@@ -240,6 +242,15 @@ impl Progress {
                 .get(&(reader, tp))
                 .is_some_and(|(reached, _)| *reached >= offset)
         })
+    }
+
+    /// Consumer `reader` has skipped records of `tp` that were deleted.
+    pub(crate) fn was_reset(&self, reader: u16, tp: PlanPartition) {
+        self.with(|state| *state.resets.entry((reader, tp)).or_default() += 1);
+    }
+
+    pub(crate) fn resets(&self, reader: u16, tp: PlanPartition) -> u32 {
+        self.with(|state| state.resets.get(&(reader, tp)).copied().unwrap_or(0))
     }
 
     /// How often `reader` advanced in `tp`.

@@ -9,8 +9,9 @@ use milena_world::Node;
 
 use super::RunContext;
 use crate::fault::impact::Impact;
-use crate::observation::{Awaited, Observation};
+use crate::observation::{Awaited, Observation, Stall};
 use crate::oracle::progress::disruptions::{Disruptions, Scope, Wait};
+use crate::oracle::progress::starvation::Backlogs;
 use crate::plan::{Fault, PlanPartition};
 
 /// A shorter wait is reported only if it is the longest so far.
@@ -44,6 +45,7 @@ struct State {
     /// When each producer got its last acknowledgement for each partition.
     acknowledged: BTreeMap<(u16, PlanPartition), Duration>,
     longest: Duration,
+    backlogs: Backlogs,
 }
 
 impl Stalls {
@@ -62,6 +64,17 @@ impl Stalls {
 
     pub(crate) fn set_outage(&self, has_outage: bool) {
         self.lock().has_outage = has_outage;
+    }
+
+    pub(crate) fn with_backlogs<T>(&self, act: impl FnOnce(&mut Backlogs) -> T) -> T {
+        act(&mut self.lock().backlogs)
+    }
+
+    /// Measures a wait that has not ended yet.
+    pub(crate) fn measure(&self, wait: &Wait) -> Stall {
+        let state = self.lock();
+        let from = state.began.unwrap_or(wait.to).max(wait.from);
+        state.disruptions.stall(&Wait { from, ..*wait })
     }
 
     /// Whether a fault makes some node slow.

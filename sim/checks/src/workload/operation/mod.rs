@@ -5,6 +5,7 @@
 mod block_threads;
 pub(crate) mod companion;
 mod connection;
+pub(crate) mod cores;
 mod expect_no_loss;
 pub(crate) mod group;
 pub(crate) mod near_limit;
@@ -109,6 +110,7 @@ static TABLE: &[&Operation] = &[
     &group::compact_groups::OPERATION,
     #[cfg(feature = "connect")]
     &companion::connect::OPERATION,
+    &cores::OPERATION,
     &topic::create_topic::OPERATION,
     &connection::crowd::OPERATION,
     &topic::delete_cleaned::OPERATION,
@@ -123,6 +125,7 @@ static TABLE: &[&Operation] = &[
     &connection::monitor::OPERATION,
     &placement::move_directory::OPERATION,
     &placement::move_replica::OPERATION,
+    &steps::multitude::OPERATION,
     &near_limit::OPERATION,
     &connection::noise::OPERATION,
     &connection::pipeline::OPERATION,

@@ -1,6 +1,6 @@
 //! EIO for any operation except a sync.
 
-use super::{DEAD_DISK, DISK_ERROR, Op};
+use super::{DEAD_DISK, DISK_ERROR, Op, UNTIL_REPAIR};
 use crate::fault::{Chance, Family};
 use crate::plan::Args;
 
@@ -24,11 +24,11 @@ pub(crate) const FAMILY: Family = Family {
             // error
             match schedule.random.below(8) {
                 0 => schedule.add(at, "dead-disk", Args::new()),
-                _ => schedule.add(
-                    at,
-                    "disk-error",
-                    Args::new().with("op", op).with("times", 1),
-                ),
+                choice => {
+                    let times = if choice <= 2 { UNTIL_REPAIR } else { 1 };
+                    let args = Args::new().with("op", op).with("times", times);
+                    schedule.add(at, "disk-error", args);
+                }
             }
         }
     },

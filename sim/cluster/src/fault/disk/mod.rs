@@ -32,6 +32,9 @@ use crate::plan::typed::{arguments, words};
 
 /// How often [`until_struck`] checks the disk.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// So many operations that no run has them all. A fault that lasts shows retries without an end,
+/// and work that waits behind them.
+const UNTIL_REPAIR: u64 = 1_000_000;
 
 words! {
     /// An operation of a disk, as plans and scenarios name it.

@@ -1,11 +1,12 @@
 //! Operations on one file fail, and all others work: EIO from a bad sector, or ENOSPC from a quota.
-//! Only what depends on that file may be out of service.
+//! Only what depends on that file may be out of service. A few operations fail, or all until the
+//! repair.
 
 use milena_log::journal::{JOURNAL, is_marker_file};
 use milena_world::FileKind;
 
 use super::file_kind::Harm;
-use super::{Op, repeated};
+use super::{Op, UNTIL_REPAIR, repeated};
 use crate::cluster::Cluster;
 use crate::fault::impact::Impact;
 use crate::fault::{Chance, Family, Kind, kind};
@@ -28,7 +29,8 @@ pub(crate) const FAMILY: Family = Family {
                 "eio"
             };
             let which = schedule.random.below(1_000);
-            let times = schedule.random.between(1, 4);
+            let few = schedule.random.between(1, 4);
+            let times = schedule.pick(&[few, few, UNTIL_REPAIR]);
             let args = Args::new()
                 .with("op", op)
                 .with("harm", effect)

@@ -3,7 +3,11 @@
 //! No list has all marks, so a plan names them by a hash: the marks fall into `among` classes, and
 //! the fault waits for class number `mark`. With few classes it meets some mark soon, and a rare
 //! mark has nearly the chance of a frequent one. With [`EXACT`] classes it names one mark.
+//!
+//! Most waits of a task have no mark. So [`HOLD_IN_WAIT`] names tasks in the same way, and holds one
+//! when it wakes up from any wait: for a disk, a lock, a timer or another node.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_world::{Hold, digest};
@@ -18,7 +22,11 @@ use crate::plan::{DataLoss, Fault};
 pub const HOLD: &str = "hold-task";
 /// The machine loses power while the task is held.
 pub const HOLD_THEN_POWER: &str = "hold-task-power";
+/// The task is held in a wait, and goes on afterwards.
+const HOLD_IN_WAIT: &str = "hold-wait";
 
+/// The task in a node's process that reads the metadata for the checks.
+const OF_CHECKS: &str = "watch";
 /// So many classes that two marks hardly share one.
 const EXACT: u64 = 1_000_000_000;
 /// How long the machine is without power.
@@ -27,7 +35,8 @@ const DOWN: Duration = Duration::from_millis(100);
 /// The family.
 pub(crate) const FAMILY: Family = Family {
     name: HOLD,
-    what: "one task stands still after a mark while all others go on; the power may fail meanwhile",
+    what: "one task stands still after a mark or in a wait while all others go on; the power may \
+           fail meanwhile",
     counter: "did: held a task",
     chance: Chance::Usual,
     draw: |schedule| {
@@ -41,6 +50,18 @@ pub(crate) const FAMILY: Family = Family {
             };
 
             let at = schedule.moment();
+            if schedule.random.below(3) == 0 {
+                let args = HoldWait {
+                    task: schedule.random.below(8),
+                    among: 8,
+                    nth: schedule.span(1, 64),
+                    within_us: args.within_us,
+                    us: args.us,
+                };
+                schedule.add(at, HOLD_IN_WAIT, args.into());
+                continue;
+            }
+
             let kind = schedule.pick(&[HOLD, HOLD, HOLD, HOLD, HOLD, HOLD_THEN_POWER]);
             schedule.add(at, kind, args.into());
         }
@@ -57,6 +78,11 @@ pub(crate) const FAMILY: Family = Family {
             data_loss: DataLoss::Unsynced,
             ..kind!(HOLD_THEN_POWER, HoldTask, hold_and_cut_power)
         },
+        Kind {
+            target: Target::PartOfPlan,
+            impact: |_| Impact::Slow(Duration::ZERO),
+            ..kind!(HOLD_IN_WAIT, HoldWait, hold_in_wait)
+        },
     ],
 };
 
@@ -67,6 +93,17 @@ arguments! {
         /// How long the fault waits for the mark.
         within_us: Duration,
         /// How long it holds the task.
+        us: Duration,
+    }
+}
+
+arguments! {
+    struct HoldWait {
+        task: u64,
+        among: u64,
+        /// It holds the first task of that class whose name has had so many turns.
+        nth: u64,
+        within_us: Duration,
         us: Duration,
     }
 }
@@ -87,29 +124,59 @@ fn class_of(mark: &str, classes: u64) -> u64 {
 }
 
 async fn hold_and_release(cluster: Cluster, args: HoldTask) {
-    drop(hold(&cluster, args).await);
+    drop(hold_at_mark(&cluster, args).await);
 }
 
 async fn hold_and_cut_power(cluster: Cluster, args: HoldTask) {
-    if let Some(_held) = hold(&cluster, args).await {
+    if let Some(_held) = hold_at_mark(&cluster, args).await {
         cluster.power_loss(DOWN);
     }
 }
 
-/// Returns when the task has been held long enough, or the fault phase ends. `None` if no task has
-/// reached the mark.
-async fn hold(cluster: &Cluster, args: HoldTask) -> Option<Hold> {
+async fn hold_at_mark(cluster: &Cluster, args: HoldTask) -> Option<Hold> {
+    let is_wanted = move |mark: &str| class_of(mark, args.among) == args.mark;
+    let caught = cluster.node.hold_at_mark(is_wanted);
+    hold(cluster, caught, args.within_us, args.us).await
+}
+
+async fn hold_in_wait(cluster: Cluster, args: HoldWait) {
+    let mut turns = BTreeMap::<&str, u64>::new();
+    let is_wanted = move |task: &'static str| {
+        if task == OF_CHECKS || class_of(task, args.among) != args.task {
+            return false;
+        }
+        let count = turns.entry(task).or_default();
+        *count += 1;
+        *count >= args.nth
+    };
+
+    let caught = cluster.node.hold_in_wait(is_wanted);
+    if hold(&cluster, caught, args.within_us, args.us)
+        .await
+        .is_some()
+    {
+        cluster.did(HOLD_IN_WAIT);
+    }
+}
+
+/// Returns when the task has been held for `span`, or the fault phase ends. `None` if no task is
+/// `caught` within `patience`.
+async fn hold(
+    cluster: &Cluster,
+    caught: impl Future<Output = Hold>,
+    patience: Duration,
+    span: Duration,
+) -> Option<Hold> {
     let world = &cluster.world;
     let end = cluster.plan().safety();
     let wait = |span| world.sleep_until(end.min(world.now() + span));
 
-    let is_wanted = move |mark: &str| class_of(mark, args.among) == args.mark;
     let held = milena_runtime::select! {
-        held = cluster.node.hold_at_mark(is_wanted) => held,
-        () = wait(args.within_us) => return None,
+        held = caught => held,
+        () = wait(patience) => return None,
     };
 
     cluster.did("held a task");
-    wait(args.us).await;
+    wait(span).await;
     Some(held)
 }

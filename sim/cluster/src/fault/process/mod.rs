@@ -1,5 +1,6 @@
 //! Faults that end, suspend or restrict a node: signals, power losses and a low limit of open files.
 
+pub mod broken_invariant;
 pub(super) mod few_descriptors;
 pub(super) mod hang_power;
 pub mod hold_task;

@@ -302,6 +302,11 @@ impl Actor {
     }
 
     pub(super) async fn commit(&mut self) -> Option<()> {
+        self.commit_with_result().await.map(drop)
+    }
+
+    /// Returns the error code.
+    pub(super) async fn commit_with_result(&mut self) -> Option<i16> {
         let partition = self.partition().await?;
         let group_id = self.group_id();
         let (member_id, group_instance_id, generation_id_or_member_epoch) = self.committer();
@@ -323,9 +328,8 @@ impl Actor {
             }],
             ..Default::default()
         };
-        self.send(Target::Group(group_id), 9, request)
-            .await
-            .map(drop)
+        let response = self.send(Target::Group(group_id), 9, request).await?;
+        Some(response.topics.first()?.partitions.first()?.error_code)
     }
 
     pub(super) async fn fetch_offset(&mut self) -> Option<()> {

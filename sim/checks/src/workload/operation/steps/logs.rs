@@ -99,7 +99,7 @@ impl Actor {
     }
 
     /// `None` unless the leader answers without an error.
-    async fn fetch(
+    pub(super) async fn fetch(
         &mut self,
         partition: &Partition,
         from: i64,
@@ -137,7 +137,7 @@ impl Actor {
     }
 
     /// Asks for an end of the log, or searches it by time.
-    async fn search(&mut self, partition: &Partition) -> Option<()> {
+    pub(super) async fn search(&mut self, partition: &Partition) -> Option<()> {
         let age_ms = self.random.below(4 * self.scale_ms as u64) as i64;
         let recent = self.runtime.clock.wall().get() - age_ms;
         let request = ListOffsetsRequest {

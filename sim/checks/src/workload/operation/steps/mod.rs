@@ -7,6 +7,7 @@
 
 mod groups;
 mod logs;
+pub(crate) mod multitude;
 mod producers;
 pub(crate) mod stories;
 mod topics;
