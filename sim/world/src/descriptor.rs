@@ -6,7 +6,7 @@ use std::io;
 use crate::fact::WorldFact;
 use crate::port::Port;
 use crate::state::State;
-use crate::strike::Effect;
+use crate::state::strike::Effect;
 
 /// The process has no descriptor left.
 pub(crate) const EMFILE: i32 = 24;

@@ -60,7 +60,6 @@ mod run;
 mod shuffled;
 mod state;
 mod stepped;
-mod strike;
 mod task;
 mod trace;
 mod volume;
@@ -88,8 +87,8 @@ pub use state::machine::{NodeStats, Start};
 pub use state::network::connection::GIVE_UP_NS;
 pub use state::network::link::Link;
 pub use state::network::{NetStats, NodeFaults};
+pub use state::strike::{DiskHarm, Effect, Strike};
 pub use stepped::SteppedWorld;
-pub use strike::{DiskHarm, Effect, Strike};
 pub use trace::{
     Data, Difference, EVENTS_MAX, Event, FACT, digest, digest_of, first_difference, mix,
 };

@@ -13,6 +13,7 @@ use crate::executor::{Delay, nanos, now_ns};
 use crate::fact::Fact;
 use crate::failure::Failure;
 use crate::options::Options;
+use crate::state::strike::Strike;
 use crate::state::{DRIVER, State};
 use crate::trace::{Data, Event, digest_of};
 use crate::volume::faults::DiskStats;
@@ -97,6 +98,11 @@ impl World {
     /// Whether the run keeps a list of its events.
     pub fn is_recorded(&self) -> bool {
         self.lock().trace.records()
+    }
+
+    /// The strikes so far, oldest first, without the first `known` ones.
+    pub fn strikes_after(&self, known: usize) -> Vec<Strike> {
+        self.lock().strikes.all[known..].to_vec()
     }
 
     /// Describes the event that was noted or annotated last. `fact` runs only in a recorded run.

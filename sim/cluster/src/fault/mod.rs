@@ -9,6 +9,7 @@ pub mod disk;
 pub mod draw;
 pub mod impact;
 mod kind;
+mod mid_call;
 mod network;
 pub mod process;
 mod schedule;
@@ -112,7 +113,7 @@ static TABLE: &[&Family] = &[
     &process::unregister::FAMILY,
     &disk::old_disk::FAMILY,
     &process::strike::FAMILY,
-    &network::mid_call::FAMILY,
+    &mid_call::FAMILY,
     &process::broken_invariant::FAMILY,
 ];
 

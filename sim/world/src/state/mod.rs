@@ -7,6 +7,7 @@ pub(crate) mod machine;
 pub(crate) mod marks;
 pub(crate) mod network;
 pub(crate) mod slot;
+pub(crate) mod strike;
 pub(crate) mod threads;
 
 use std::collections::BTreeMap;
@@ -24,7 +25,7 @@ use crate::executor::now_ns;
 use crate::fact::{Fact, WorldFact};
 use crate::failure::Failure;
 use crate::options::Options;
-use crate::strike::Strikes;
+use crate::state::strike::Strikes;
 use crate::trace::{Trace, digest};
 use crate::volume::faults::DiskStats;
 

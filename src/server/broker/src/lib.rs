@@ -5,6 +5,7 @@
 //! `metadata`. Time, disks and the network are reached only through `milena_runtime`, and the
 //! controller only through [`ControllerPort`].
 
+mod bad_news;
 mod batch_validation;
 mod broker;
 mod broker_config;
@@ -43,6 +44,7 @@ mod unconfirmed_replicas;
 mod usage_reports;
 mod work_budget;
 
+pub use bad_news::BadNews;
 pub use broker::Broker;
 pub use broker_config::BrokerConfig;
 pub use controller::port::{ControllerPort, NoController};
@@ -53,7 +55,7 @@ pub use milena_coordinator::{
     CoordinatorStep, Decision, Entry as CoordinatorEntry, Leadership, Occasion,
 };
 pub use mirror_status::MirrorStatus;
-pub use partition::audit::{BadNews, LogDelay, PartitionStep, ReplicaView};
+pub use partition::audit::{LogDelay, PartitionStep, ReplicaView};
 pub use partition::copying::Expected;
 pub use partition::read::Readable;
 pub use partition::refused::Refused;

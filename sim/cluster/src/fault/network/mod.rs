@@ -5,7 +5,6 @@ pub(super) mod broken_client;
 pub(super) mod cut;
 pub(super) mod hold;
 pub(super) mod late_isr_change;
-pub(super) mod mid_call;
 pub(super) mod node_links;
 pub(super) mod reset;
 pub(super) mod slow_network;

@@ -14,7 +14,7 @@ use milena_runtime::sync::Notify;
 use milena_runtime::{Disk, Open, Runtime, Shared, Signal};
 use milena_types::{DirectoryId, Offset};
 
-use crate::partition::audit::BadNews;
+use crate::bad_news::BadNews;
 
 /// As [`JournalConfig::flood_rate`].
 const FLOOD_RATE: u64 = 64 << 20;

@@ -17,12 +17,12 @@ use milena_runtime::sync::Notify;
 use milena_runtime::{Lane, Runtime, Shared, select};
 use milena_types::{DirectoryId, Offset, Timestamp};
 
+use crate::bad_news::BadNews;
 use crate::log_directories::LogDirectories;
 use crate::log_directories::log_directory::LogDirectory;
 use crate::maintenance::cleaning_schedule::{AfterFailure, CleaningSchedule, after_failure};
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
-use crate::partition::audit::BadNews;
 use crate::registration::Registration;
 
 /// A partition that may be cleaned, and its measurements.

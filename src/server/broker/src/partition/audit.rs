@@ -42,19 +42,6 @@ pub enum PartitionStep {
 #[derive(Clone, Copy, Debug)]
 pub struct LogDelay(pub Duration);
 
-/// Something that a broker reports about its own disks. It is shown beside its reason, a `String`.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum BadNews {
-    /// The log directory with this path has failed.
-    FailedDirectory(String),
-    /// The node starts without the log directory with this path.
-    LeftOutDirectory(String),
-    /// The log of this partition is damaged.
-    DamagedLog(TopicPartition),
-    /// The log of this partition cannot be opened.
-    UnopenedLog(TopicPartition),
-}
-
 /// The state from which a replica answers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ReplicaView {

@@ -10,10 +10,11 @@ use milena_probe::{audit, sometimes};
 use milena_runtime::{Runtime, io};
 use milena_types::{DirectoryId, Offset, TopicId, TopicIdPartition, TopicPartition};
 
+use crate::bad_news::BadNews;
 use crate::log_directories::LogDirectories;
 use crate::log_directories::log_directory::LogDirectory;
 use crate::partition::append::may_use_reserve;
-use crate::partition::audit::{BadNews, PartitionStep};
+use crate::partition::audit::PartitionStep;
 use crate::partition::condition::Completeness;
 use crate::partition::settings::BrokerSettings;
 use crate::partition::{Partition, PartitionServices};

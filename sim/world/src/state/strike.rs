@@ -8,7 +8,6 @@ use crate::executor::now_ns;
 use crate::state::State;
 use crate::volume::faults::FaultEffects;
 use crate::volume::model::Volume;
-use crate::world::World;
 
 /// The first time that a fault has had a certain effect on a process or its machine.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -61,16 +60,9 @@ pub enum DiskHarm {
 
 #[derive(Default)]
 pub(crate) struct Strikes {
-    all: Vec<Strike>,
+    pub all: Vec<Strike>,
     /// The node, the process and the effect of each.
     known: BTreeSet<(usize, u64, Effect)>,
-}
-
-impl World {
-    /// The strikes so far, oldest first, without the first `known` ones.
-    pub fn strikes_after(&self, known: usize) -> Vec<Strike> {
-        self.lock().strikes.all[known..].to_vec()
-    }
 }
 
 impl State {
