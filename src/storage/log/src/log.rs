@@ -253,8 +253,8 @@ impl Log {
     /// time, and then [`Log::save_resume_point`].
     pub fn expire_producers(&mut self, now: Timestamp) {
         let before = self.producers.entries().len();
-        self.producers
-            .expire(now, self.config.producer_id_expiration_ms, self.loaded_at);
+        let expiration_ms = self.config.producer_id_expiration_ms;
+        self.contained(|log| log.producers.expire(now, expiration_ms, log.loaded_at));
 
         // the snapshot of a clean stop must not bring them back
         if self.producers.entries().len() < before {

@@ -39,6 +39,7 @@ impl Log {
     /// other failures are only logged.
     pub async fn save_resume_point(&mut self) {
         if self.fenced.is_none()
+            && self.violation.is_none()
             && let Err(error) = self.renew_resume_points().await
         {
             tracing::warn!(
