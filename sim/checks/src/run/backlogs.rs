@@ -126,7 +126,8 @@ fn replicas_in_service(cluster: &Cluster) -> Vec<Replica> {
     let mut replicas = Vec::new();
     for member in cluster.members() {
         let Cluster { world, node, .. } = &member;
-        let Some(broker) = member.broker().filter(|_| !node.is_silent()) else {
+        let works = !node.is_silent() && !member.is_stopping();
+        let Some(broker) = member.broker().filter(|_| works) else {
             continue;
         };
         let is_cut = |other| world.is_blocked(node, other) || world.is_blocked(other, node);

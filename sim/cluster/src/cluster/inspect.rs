@@ -128,6 +128,11 @@ impl Cluster {
         self.running().is_some()
     }
 
+    /// Whether this node's process was told to stop, and still runs.
+    pub fn is_stopping(&self) -> bool {
+        self.running().is_some_and(|running| running.is_stopping)
+    }
+
     /// The node that leads `tp`, according to a node that serves.
     pub async fn leader(&self, tp: PlanPartition) -> Option<usize> {
         let snapshot = self.any_snapshot().await?;

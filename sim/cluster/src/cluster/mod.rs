@@ -187,6 +187,7 @@ struct RunningNode {
     broker: Weak<Broker>,
     metalog: MetaLog,
     stop: Arc<Notify>,
+    is_stopping: bool,
 }
 
 /// The id of the log directory on `disk`.
@@ -677,6 +678,7 @@ impl Cluster {
         };
         let stop = Arc::new(Notify::new());
         let running = RunningNode {
+            is_stopping: false,
             incarnation,
             broker: node.broker().map(Arc::downgrade).unwrap_or_default(),
             metalog: node.metalog().clone(),
@@ -984,8 +986,11 @@ impl Cluster {
     pub fn stop(&self, down: Duration) -> bool {
         let is_up = self.node.is_up();
         self.member(|member| {
-            let signal = match (&member.running, &member.program) {
-                (Some(running), _) => &running.stop,
+            let signal = match (&mut member.running, &member.program) {
+                (Some(running), _) => {
+                    running.is_stopping = true;
+                    &running.stop
+                }
                 (None, Some(program)) if is_up => &program.stop,
                 _ => return false,
             };
