@@ -29,6 +29,10 @@ def exists(test: str) -> bool:
     if not file.is_file():
         return False
 
+    # The simulator's suite runs each scenario as a whole.
+    if path.startswith("scenarios/"):
+        return not name
+
     # The checks of some proofs in Python are functions of any name.
     definition = r"#\[test\]\s+(?:#\[.*\]\s+)*fn (\w+)\(" if file.suffix == ".rs" else r"(?m)^def (\w+)\("
     return name in re.findall(definition, file.read_text("utf-8"))
