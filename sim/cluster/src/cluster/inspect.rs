@@ -222,7 +222,8 @@ impl Cluster {
             return false;
         };
 
-        let is_only_eligible = registered.isr.len() == 1 && registered.elr.is_empty();
+        let has_successor = registered.elr.len() > registered.unconfirmed().len();
+        let is_only_eligible = registered.isr.len() == 1 && !has_successor;
         let has_followers = registered.replicas.len() > 1;
         is_only_eligible && has_followers && partition.keeps_followers_back()
     }

@@ -29,8 +29,11 @@ fn can_step_back(
             .count()
     };
     let in_sync = others(&registration.isr);
+
+    // The controller would not elect an unconfirmed replica, but this one again, and so on for ever.
+    let successors = others(&registration.elr) - others(&registration.unconfirmed());
     in_sync >= min_insync_replicas.max(OTHER_COPIES_MIN)
-        || (blocks_followers && in_sync + others(&registration.elr) > 0)
+        || (blocks_followers && in_sync + successors > 0)
 }
 
 /// Whether `partition` on this `node` steps back.
@@ -176,6 +179,15 @@ mod tests {
         };
         assert!(steps_back(&[1, 2], &[]) && steps_back(&[1], &[2]));
         assert!(!steps_back(&[1], &[]) && !steps_back(&[1], &[3]));
+    }
+
+    #[test]
+    fn a_leader_does_not_step_back_for_an_unconfirmed_replica() {
+        let unconfirmed = Registration {
+            last_known_elr: vec![NodeId(1), NodeId(2)],
+            ..registration(&[1], &[2], 1)
+        };
+        assert!(!can_step_back(&unconfirmed, NodeId(1), 2, true, |_| true));
     }
 
     #[test]
