@@ -29,7 +29,7 @@ struct Limits {
     own_secrets: OwnSecrets,
 }
 
-/// Sources whose files obey rules.
+/// Sources whose files obey rules. These also hold for the targets of links, at the moment of opening.
 struct Confined<'a> {
     sources: &'a dyn ConfigSources,
     rules: PathRules,
@@ -51,10 +51,6 @@ impl ConfigSources for Confined<'_> {
     fn file(&self, path: &str) -> Result<Option<Vec<u8>>, String> {
         self.paths.borrow_mut().push(path.to_owned());
         self.sources.file_within(path, &self.rules)
-    }
-
-    fn real_path(&self, path: &str) -> String {
-        self.sources.real_path(path)
     }
 }
 
