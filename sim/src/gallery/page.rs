@@ -10,7 +10,7 @@ const INTRODUCTION: &str = "\
 
 # How Kafka loses, duplicates, reorders and stalls
 
-None of these failures needs a bug. Each follows from a setting or a habit, in Apache Kafka as in Milena.
+None of these failures needs a bug. Each follows from a setting or a habit; they were run on Milena only.
 Each is a short [scenario](../docs/simulate/scenarios.md) that fails in the simulator, and has a twin that
 passes. The stories and the drawings are made from those runs.
 ";
