@@ -203,6 +203,11 @@ impl Cleaner {
             Err(CleanError::Write(_)) if candidate.is_gone().await => {
                 self.postpone(&candidate.partition, &CleanError::LogGone);
             }
+            // A truncation shortens a file under the cleaning that reads it.
+            Err(CleanError::Damaged { .. }) if candidate.is_gone().await => {
+                let stopped = CleanError::Stopped("the log was truncated");
+                self.postpone(&candidate.partition, &stopped);
+            }
             Err(error) => self.postpone(&candidate.partition, &error),
         }
     }
