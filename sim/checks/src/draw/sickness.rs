@@ -11,7 +11,7 @@ use crate::workload::operation::strain::{self, Strain, StrainArgs};
 
 /// How many large seeds are such: without a focus, and of those about replication.
 pub(super) const OF_UNFOCUSED: Ratio = Ratio::new(1, 10);
-pub(super) const OF_REPLICATION: Ratio = Ratio::new(1, 3);
+pub(super) const OF_REPLICATION: Ratio = Ratio::new(2, 3);
 /// By then the first election has ended.
 const EARLIEST_US: u64 = 4_000_000;
 /// The time within which writes must go on assumes the defaults of these.
@@ -54,12 +54,12 @@ pub(super) fn add_sickness(plan: &mut Plan, share: Ratio) {
 /// The plan of a seed with a strain. It has the default timeouts, which its checks assume.
 pub(super) fn draw_strain(seed: u64, nodes: u16, focus: Focus) -> Option<Plan> {
     let share = match focus {
-        Focus::Unfocused => Ratio::new(1, 12),
-        Focus::Replication => Ratio::new(1, 3),
+        Focus::Unfocused if is_large(seed) => Ratio::new(1, 12),
+        Focus::Replication => Ratio::new(1, 6),
         _ => return None,
     };
     let random = &mut Stream::new(seed, Salt::Faults, "strain");
-    if nodes < 3 || !is_large(seed) || !random.chance(share) {
+    if nodes < 3 || !random.chance(share) {
         return None;
     }
 
