@@ -31,6 +31,22 @@ pub(super) fn add(state: &mut Value, value: &Value) {
     add_hash(state, hash);
 }
 
+/// Keeps `value` itself, for a count that is never an estimate.
+pub(super) fn add_exactly(state: &mut Value, value: &Value) {
+    let mut key = Vec::new();
+    value.encode_key(&mut key);
+    if let Value::Map(keys) = state {
+        Arc::make_mut(keys).insert(Value::Bytes(key.into()), Value::Null);
+    }
+}
+
+pub(super) fn merge_exactly(state: &mut Value, other: &Value) {
+    if let (Value::Map(keys), Value::Map(others)) = (state, other) {
+        let others = others.keys().map(|key| (key.clone(), Value::Null));
+        Arc::make_mut(keys).extend(others);
+    }
+}
+
 fn add_hash(state: &mut Value, hash: u64) {
     let Value::Map(hashes) = state else {
         return add_to_registers(state, hash);

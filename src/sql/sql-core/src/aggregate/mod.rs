@@ -4,19 +4,26 @@ mod collect;
 mod distinct;
 mod moments;
 
+use std::fmt::Display;
+
 pub(crate) use collect::Collect;
 use moments::Moments;
 
 use crate::ast::Arithmetic;
 use crate::eval::arithmetic;
 use crate::value::order_of;
-use crate::{BoundExpr, Decimal, Env, EvalError, Rounding, SqlType, Value};
+use crate::{BoundExpr, Decimal, Env, EvalError, MAX_PRECISION, Rounding, SqlType, Value};
+
+/// No query reads more rows than have this many digits.
+const ROW_COUNT_DIGITS: u32 = 19;
 
 /// How an aggregate function combines values.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Fold {
     Count,
     CountDistinct,
+    /// As `CountDistinct`, with the values themselves and never an estimate.
+    CountExactly,
     Sum,
     Min,
     Max,
@@ -60,6 +67,23 @@ impl Aggregate {
         Self { fold, input, ty }
     }
 
+    /// The same function for a query that ends. No stored state or schema fixes its type, so a sum
+    /// gets a wider one, distinct values are counted exactly, and `STDDEV_SAMP` is what SQL defines.
+    #[must_use]
+    pub fn for_one_answer(self) -> Self {
+        let (fold, ty) = match (self.fold, self.ty) {
+            (Fold::Sum, SqlType::Int) => (Fold::Sum, SqlType::BigInt),
+            (Fold::Sum, SqlType::Decimal { precision, scale }) => {
+                let precision = MAX_PRECISION.min(precision + ROW_COUNT_DIGITS);
+                (Fold::Sum, SqlType::Decimal { precision, scale })
+            }
+            (Fold::CountDistinct, ty) => (Fold::CountExactly, ty),
+            (Fold::Variance, ty) => (Fold::Deviation, ty),
+            other => other,
+        };
+        Self { fold, ty, ..self }
+    }
+
     /// The type of its result.
     pub fn ty(&self) -> &SqlType {
         &self.ty
@@ -80,7 +104,7 @@ impl Aggregate {
             }
             (Fold::Count | Fold::Sum, _) => Value::BigInt(0),
             (Fold::Min | Fold::Max, _) => Value::Null,
-            (Fold::CountDistinct, _) => Value::map([]),
+            (Fold::CountDistinct | Fold::CountExactly, _) => Value::map([]),
             (Fold::Average, _) => Value::structure([Value::Double(0.0), Value::BigInt(0)]),
             (Fold::Variance | Fold::Deviation | Fold::Correlation, _) => {
                 Moments::default().to_state()
@@ -92,8 +116,7 @@ impl Aggregate {
     /// Adds a row.
     ///
     /// # Errors
-    /// If an argument fails, a sum of decimals outgrows its type, or the state outgrows
-    /// [`MAX_VALUE_BYTES`](crate::MAX_VALUE_BYTES).
+    /// If an argument fails, or the state outgrows [`MAX_VALUE_BYTES`](crate::MAX_VALUE_BYTES).
     #[inline]
     pub fn add(&self, state: &mut Value, row: &[Value], env: &Env) -> Result<(), EvalError> {
         self.add_input(state, &*self.input.borrow(row, env)?, env.offset)
@@ -111,7 +134,7 @@ impl Aggregate {
     /// The second half of [`Aggregate::add`]. `offset` is [`Env::offset`] of the row.
     ///
     /// # Errors
-    /// If a sum or the state gets too large.
+    /// If the state gets too large.
     #[inline]
     pub fn add_input(
         &self,
@@ -139,14 +162,14 @@ impl Aggregate {
     pub fn keeps_values(&self) -> bool {
         matches!(
             self.fold,
-            Fold::Min | Fold::Max | Fold::CountDistinct | Fold::Collect(_)
+            Fold::Min | Fold::Max | Fold::CountDistinct | Fold::CountExactly | Fold::Collect(_)
         )
     }
 
     /// Whether [`Aggregate::undo`] works. Only such functions can aggregate a table.
     pub fn can_undo(&self) -> bool {
         match self.fold {
-            Fold::Min | Fold::Max | Fold::CountDistinct => false,
+            Fold::Min | Fold::Max | Fold::CountDistinct | Fold::CountExactly => false,
             Fold::Collect(collect) => matches!(collect, Collect::List | Collect::Histogram),
             _ => true,
         }
@@ -179,7 +202,8 @@ impl Aggregate {
             _ if value.is_null() => {}
             Fold::Count => *state = Value::BigInt(state.as_i64().unwrap_or(0).wrapping_add(weight)),
             Fold::CountDistinct => distinct::add(state, value),
-            Fold::Sum => *state = self.sum(state, value, weight)?,
+            Fold::CountExactly => distinct::add_exactly(state, value),
+            Fold::Sum => *state = sum(state, value, weight)?,
             // NULL sorts last, so the first value is less than the initial state.
             Fold::Min if order_of(&self.ty)(value, state).is_lt() => *state = value.clone(),
             Fold::Max if state.is_null() || order_of(&self.ty)(value, state).is_gt() => {
@@ -208,39 +232,16 @@ impl Aggregate {
         Ok(())
     }
 
-    /// Adds or subtracts, by the sign of `weight`, a number or all numbers of an array.
-    fn sum(&self, sum: &Value, value: &Value, weight: i64) -> Result<Value, EvalError> {
-        let op = if weight > 0 {
-            Arithmetic::Add
-        } else {
-            Arithmetic::Subtract
-        };
-        let integers =
-            || arithmetic::integers(op, sum.as_i64().unwrap_or(0), value.as_i64().unwrap_or(0));
-
-        match (&self.ty, value) {
-            (_, Value::Null) => Ok(sum.clone()),
-            (_, Value::Array(elements)) => elements
-                .iter()
-                .try_fold(sum.clone(), |sum, element| self.sum(&sum, element, weight)),
-            (SqlType::Int, _) => Ok(Value::Int(integers()? as i32)),
-            (SqlType::BigInt, _) => integers().map(Value::BigInt),
-            (SqlType::Decimal { precision, scale }, _) => {
-                arithmetic::decimals(op, sum, value, *precision, *scale)
-            }
-            _ => arithmetic::dynamic(op, sum, value),
-        }
-    }
-
     /// Adds the rows of another state, as when two sessions become one.
     ///
     /// # Errors
     /// As [`Aggregate::add`].
     pub fn merge(&self, state: &mut Value, later: &Value) -> Result<(), EvalError> {
         match self.fold {
-            Fold::Count => *state = self.sum(state, later, 1)?,
+            Fold::Count => *state = sum(state, later, 1)?,
             Fold::Sum | Fold::Min | Fold::Max => self.change(state, later, 1, 0)?,
             Fold::CountDistinct => distinct::merge(state, later),
+            Fold::CountExactly => distinct::merge_exactly(state, later),
             Fold::Average => {
                 if let [Value::Double(sum), Value::BigInt(count)] = fields(later) {
                     add_to_average(state, *sum, *count);
@@ -256,10 +257,14 @@ impl Aggregate {
     }
 
     /// The value of the function.
-    pub fn result(&self, state: &Value) -> Value {
-        match self.fold {
-            Fold::Count | Fold::Sum | Fold::Min | Fold::Max => state.clone(),
-            Fold::CountDistinct => distinct::count(state).into(),
+    ///
+    /// # Errors
+    /// If a sum does not fit into its type. The state has the true sum, so it may fit again later.
+    pub fn result(&self, state: &Value) -> Result<Value, EvalError> {
+        Ok(match self.fold {
+            Fold::Sum => fit_sum(state, &self.ty)?,
+            Fold::Count | Fold::Min | Fold::Max => state.clone(),
+            Fold::CountDistinct | Fold::CountExactly => distinct::count(state).into(),
             Fold::Average => match fields(state) {
                 [Value::Double(sum), Value::BigInt(count @ 1..)] => (sum / *count as f64).into(),
                 _ => 0.0.into(),
@@ -268,6 +273,43 @@ impl Aggregate {
             Fold::Deviation => Moments::of(state).variance().sqrt().into(),
             Fold::Correlation => Moments::of(state).correlation().into(),
             Fold::Collect(collect) => collect.result(state),
+        })
+    }
+}
+
+/// Adds or subtracts, by the sign of `weight`, a number or all numbers of an array. Integers and
+/// decimals stay exact, whatever the type of the result is.
+fn sum(total: &Value, value: &Value, weight: i64) -> Result<Value, EvalError> {
+    match value {
+        Value::Null => Ok(total.clone()),
+        Value::Array(elements) => elements
+            .iter()
+            .try_fold(total.clone(), |total, element| sum(&total, element, weight)),
+        _ if weight > 0 => arithmetic::dynamic(Arithmetic::Add, total, value),
+        _ => arithmetic::dynamic(Arithmetic::Subtract, total, value),
+    }
+}
+
+/// The exact sum `total` as a value of `ty`.
+fn fit_sum(total: &Value, ty: &SqlType) -> Result<Value, EvalError> {
+    let too_large =
+        |total: &dyn Display| EvalError::new(format!("The sum {total} does not fit into {ty}."));
+
+    match (ty, total) {
+        (SqlType::BigInt, Value::BigInt(_)) | (SqlType::Double | SqlType::Any, _) => {
+            Ok(total.clone())
+        }
+        (SqlType::Decimal { precision, scale }, _) => {
+            let exact = total.as_exact().ok_or_else(|| too_large(&"of decimals"))?;
+            Ok(exact.fit(*precision, *scale)?.into())
+        }
+        _ => {
+            let exact = total.as_exact().ok_or_else(|| too_large(&"of integers"))?;
+            let fitted = match ty {
+                SqlType::Int => i32::try_from(exact.unscaled()).ok().map(Value::Int),
+                _ => i64::try_from(exact.unscaled()).ok().map(Value::BigInt),
+            };
+            fitted.ok_or_else(|| too_large(&exact))
         }
     }
 }

@@ -30,7 +30,7 @@ catalogue! { "AGGREGATE":
         Aggregate(|_| Ok(Fold::Count));
 
     COUNT_DISTINCT ["(ANY) -> BIGINT"]
-        "The number of different values: exact up to 2000, then an estimate."
+        "The number of different values: exact in a query that ends; in others exact up to 2000, then an estimate."
         Aggregate(|_| Ok(Fold::CountDistinct));
 
     EARLIEST_BY_OFFSET ["(T, BOOLEAN?) -> T", "(T, INT, BOOLEAN?) -> ARRAY<T>"]
@@ -54,7 +54,7 @@ catalogue! { "AGGREGATE":
         Aggregate(|_| Ok(Fold::Min));
 
     STDDEV_SAMP ["(N) -> DOUBLE"]
-        "The variance of a sample, despite its name."
+        "The standard deviation of a sample in a query that ends; in others its variance, as in ksqlDB."
         Aggregate(|_| Ok(Fold::Variance));
 
     STDDEV_SAMPLE ["(N) -> DOUBLE"]
@@ -62,7 +62,7 @@ catalogue! { "AGGREGATE":
         Aggregate(|_| Ok(Fold::Deviation));
 
     SUM ["(N) -> N"]
-        "The sum of the values; 0 if there are none."
+        "The sum of the values; 0 if there are none. In a query that ends, INT becomes BIGINT and a DECIMAL gets more digits."
         Aggregate(|_| Ok(Fold::Sum));
 
     SUM_LIST ["(ARRAY<N>) -> N"]

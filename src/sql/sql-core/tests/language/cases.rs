@@ -102,7 +102,7 @@ fn aggregate(function: &Aggregate, rows: &[Vec<Value>]) -> Result<Value, EvalErr
         Ok::<_, EvalError>(state)
     };
 
-    let result = |state: &Value| show(&function.result(state));
+    let result = |state: &Value| function.result(state).ok().map(|value| show(&value));
     let whole = fold(0..rows.len())?;
 
     for split in 0..=rows.len() {
@@ -115,18 +115,18 @@ fn aggregate(function: &Aggregate, rows: &[Vec<Value>]) -> Result<Value, EvalErr
                 .try_for_each(|row| function.undo(&mut undone, row, &Env::new(NOW_MS, 1)))?;
             if result(&undone) != result(&merged) && undone != merged {
                 return Ok(
-                    format!("{} after undoing all but {split} rows", result(&undone)).into(),
+                    format!("{:?} after undoing all but {split} rows", result(&undone)).into(),
                 );
             }
         }
 
         function.merge(&mut merged, &fold(split..rows.len())?)?;
         if result(&merged) != result(&whole) {
-            return Ok(format!("{} after merging at row {split}", result(&merged)).into());
+            return Ok(format!("{:?} after merging at row {split}", result(&merged)).into());
         }
     }
 
-    Ok(function.result(&whole))
+    function.result(&whole)
 }
 
 fn evaluate(expr: &Expr, columns: &[(Column, Vec<Value>)]) -> Result<String, SqlError> {

@@ -173,7 +173,10 @@ fn collected_values_stop_at_the_limit_and_are_kept() {
         .filter(|_| list.add(&mut state, &row, &Env::new(0, 0)).is_ok())
         .count();
     assert_eq!(
-        (added, list.result(&state).as_array().unwrap().len()),
+        (
+            added,
+            list.result(&state).unwrap().as_array().unwrap().len()
+        ),
         (15, 15)
     );
 }
@@ -192,7 +195,7 @@ fn count_distinct_is_exact_for_few_values_and_close_for_many() {
         });
         state
     };
-    assert_eq!(function.result(&fold(0..2000)), 2000.into());
+    assert_eq!(function.result(&fold(0..2000)).unwrap(), 2000.into());
 
     for (first, second, all) in [
         (0..1500, 1000..2500, 2500.0),
@@ -201,7 +204,7 @@ fn count_distinct_is_exact_for_few_values_and_close_for_many() {
     ] {
         let mut state = fold(first);
         function.merge(&mut state, &fold(second)).unwrap();
-        let estimate = function.result(&state).as_f64().unwrap();
+        let estimate = function.result(&state).unwrap().as_f64().unwrap();
         assert!(
             (estimate / all - 1.0).abs() < 0.025 && state.size() < 17_000,
             "{estimate} for {all}"
@@ -221,7 +224,7 @@ fn a_histogram_ignores_keys_after_the_first_thousand() {
             .unwrap();
     }
 
-    let Value::Map(counts) = function.result(&state) else {
+    let Value::Map(counts) = function.result(&state).unwrap() else {
         panic!()
     };
 

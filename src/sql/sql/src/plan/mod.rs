@@ -296,7 +296,10 @@ impl Plan {
 
         let mut aggregates = Vec::new();
         for call in &calls {
-            let aggregate = scope.bind_aggregate(call)?;
+            let aggregate = match purpose {
+                Purpose::Scan => scope.bind_aggregate(call)?.for_one_answer(),
+                Purpose::Persistent | Purpose::Push => scope.bind_aggregate(call)?,
+            };
             if self.kind == SourceKind::Table && !aggregate.can_undo() {
                 refuse!(
                     call.at;

@@ -3,7 +3,7 @@
 //! As in ksqlDB, an expression that fails for a row gives NULL, and a filter that fails drops the
 //! row.
 
-use milena_sql_core::{BoundExpr, Env, Value};
+use milena_sql_core::{BoundExpr, Env, EvalError, Value};
 
 use super::{Grouping, Plan, Problems, Row};
 
@@ -133,11 +133,20 @@ impl Grouping {
         }
     }
 
-    pub fn result(&self, state: &[Value], window: Option<[i64; 2]>) -> Row {
+    /// The row of a group. An aggregate that fails is NULL, and its error goes to `failed`.
+    pub fn result(
+        &self,
+        state: &[Value],
+        window: Option<[i64; 2]>,
+        mut failed: impl FnMut(EvalError),
+    ) -> Row {
         let mut row = state.to_vec();
         row.resize(self.keys.len() + self.aggregates.len(), Value::Null);
         for (aggregate, value) in self.aggregates.iter().zip(&mut row[self.keys.len()..]) {
-            *value = aggregate.result(value);
+            *value = aggregate.result(value).unwrap_or_else(|error| {
+                failed(error);
+                Value::Null
+            });
         }
 
         row.extend(window.into_iter().flatten().map(Value::BigInt));

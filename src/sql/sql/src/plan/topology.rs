@@ -379,8 +379,10 @@ impl Parts {
     ) -> Stream<K, Row> {
         let plan = self.plan.clone();
         let surroundings = self.surroundings.clone();
+        let of_rows = surroundings.problems.of_results(&self.plan);
         let rows = states.map_with_key(move |key, state| {
-            Some(plan.grouping.as_ref()?.result(state, bounds(key)))
+            let report = |error| of_rows.report(error);
+            Some(plan.grouping.as_ref()?.result(state, bounds(key), report))
         });
 
         let grouping = self.plan.grouping.as_ref();

@@ -469,7 +469,13 @@ impl Scanner {
             self.held.groups = 0;
 
             for group in groups {
-                let row = grouping.result(&group.state, group.window);
+                let mut failure = None;
+                let row =
+                    grouping.result(&group.state, group.window, |error| failure = Some(error));
+                if let Some(error) = failure {
+                    return Err(crate::Error::new(error.to_string()));
+                }
+
                 if self
                     .problems
                     .test(grouping.having.as_ref(), &row, &self.env)

@@ -111,3 +111,45 @@ fn the_latest_value_can_be_in_any_partition() {
     scanner.finish().unwrap();
     assert_eq!(scanner.take(), [[30, 10, 4].map(Value::Int)]);
 }
+
+/// The result of `sql` for a topic with these `numbers`.
+fn scan(sql: &str, numbers: impl Iterator<Item = i32>) -> Result<Vec<Value>, crate::Error> {
+    let (sandbox, query) = defined(sql);
+    let plan = sandbox.catalogue.plan(&query, Purpose::Scan).unwrap();
+    let limits = Limits::new(&Default::default(), None);
+    let problems = sandbox.surroundings.problems.clone();
+    let mut scanner = Scanner::new(Arc::new(plan), limits, Env::new(0, 0), problems).unwrap();
+
+    for (offset, number) in (0..).zip(numbers) {
+        let record = Record {
+            offset: Offset(offset),
+            timestamp: Timestamp(0),
+            key: None,
+            value: Some(format!("{{\"n\":{number}}}").into()),
+            headers: Vec::new(),
+        };
+        scanner.feed(0, &record)?;
+    }
+    scanner.end_partition()?;
+    scanner.finish()?;
+    Ok(scanner.take().remove(0))
+}
+
+#[test]
+fn a_sum_outgrows_its_column_and_distinct_values_are_counted_exactly() {
+    let sql = "SELECT SUM(n), COUNT_DISTINCT(n), SUM(CAST(4.99 AS DECIMAL(5, 2))) FROM s";
+    let row = scan(sql, 1_000_000..1_005_000).unwrap();
+
+    assert_eq!(row[..2], [5_012_497_500, 5_000].map(Value::BigInt));
+    assert_eq!(row[2].as_f64(), Some(24_950.0));
+}
+
+#[test]
+fn a_sum_that_fits_no_type_fails_the_query() {
+    let sql = "SELECT SUM(n + 9000000000000000000) FROM s";
+    let error = scan(sql, 0..2).unwrap_err().to_string();
+    assert!(
+        error.contains("18000000000000000001 does not fit"),
+        "{error}"
+    );
+}
