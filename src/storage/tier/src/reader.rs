@@ -94,9 +94,15 @@ impl Reader {
 
     pub(crate) async fn index(&self, key: &SegmentKey) -> Result<Arc<SegmentIndex>, TierError> {
         let download = || self.download_index(key);
-        let index = self.indexes.get(key, INDEX_BYTES_GUESS, download).await;
+        let index = self.indexes.get(key, self.index_room(), download).await;
         self.indexes.release(key);
         index
+    }
+
+    /// The room for an index that is being downloaded. If that filled a small cache, each download
+    /// would push out the index that another reader comes back for, and that reader would never move.
+    fn index_room(&self) -> usize {
+        INDEX_BYTES_GUESS.min(self.indexes.capacity() / INDEX_DOWNLOADS_MAX)
     }
 
     /// A fetch may need more indexes than the cache holds, and may time out before it has seen them
@@ -158,7 +164,7 @@ impl Reader {
             }
             None => {
                 let download = || self.download_index(&key);
-                self.indexes.prefetch(&key, INDEX_BYTES_GUESS, download);
+                self.indexes.prefetch(&key, self.index_room(), download);
             }
         }
     }

@@ -118,6 +118,24 @@ fn consecutive_blocks_share_a_request_until_their_reader_pauses() {
 }
 
 #[test]
+fn the_download_of_an_index_does_not_empty_a_small_cache() {
+    let mut fixture = Fixture::new();
+    for number in 0..6 {
+        fixture.add(&batches(number * 5..number * 5 + 5, 10));
+    }
+
+    let reader = fixture.reader(64 << 10);
+    let log = fixture.chain.log(&reader);
+    for offset in [0, 20] {
+        let read = log.read(Offset(offset), NO_BOUND, 1);
+        fixture.world.run(read).unwrap();
+    }
+
+    let again = log.read(Offset(0), NO_BOUND, 1);
+    assert!(fixture.world.run(async { again.now_or_never() }).is_some());
+}
+
+#[test]
 fn short_fetches_get_through_more_indexes_than_the_cache_holds() {
     const SEGMENTS: i64 = 10;
 
