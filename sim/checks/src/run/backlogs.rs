@@ -306,9 +306,14 @@ impl Survey<'_> {
             return;
         }
 
+        // A call that hangs keeps its copier, which may be the only one.
+        let cluster = &self.context.cluster;
+        if cluster.world.now() < cluster.bucket().hangs_until() {
+            return;
+        }
+
         // Each error of the store lets the leader back off anew.
-        let stats = self.context.cluster.bucket().stats();
-        let position = copied_to.get() as u64 + stats.errors + stats.late_writes;
+        let position = copied_to.get() as u64 + cluster.bucket().stats().errors;
         let plan = self.plan();
         let pace = plan.longest("remote.log.manager.task.interval.ms", TIER_INTERVAL);
         let backoff = plan.longest("remote.log.manager.task.retry.backoff.max.ms", TIER_BACKOFF);

@@ -1,5 +1,7 @@
 //! The controls of a bucket: its faults, and access that takes no time and leaves no trace.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 
 use crate::node::Node;
@@ -72,6 +74,11 @@ impl Bucket {
     /// What happened so far.
     pub fn stats(&self) -> StoreStats {
         self.with(|bucket| bucket.stats)
+    }
+
+    /// When the last call ends that a fault has left without an answer. It may outlast the fault.
+    pub fn hangs_until(&self) -> Duration {
+        self.with(|bucket| bucket.hangs_until)
     }
 
     /// The changes by nodes since the last call, oldest first. The first call begins the record.

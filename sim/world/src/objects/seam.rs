@@ -82,6 +82,14 @@ impl Store {
         self.port.world.sleep(span).await;
     }
 
+    /// Lets a call wait in vain for its answer.
+    async fn time_out(&self, what: &str) -> StoreError {
+        let until = self.port.world.now() + STORE_TIMEOUT;
+        self.bucket.with(|bucket| bucket.hangs_until = until);
+        self.wait(STORE_TIMEOUT).await;
+        unavailable(&format!("the {what} timed out"))
+    }
+
     fn current_prefix(&self) -> String {
         if self.faults().is_unmounted {
             return format!("{}{}", StoreFaults::MOUNT_POINT, self.prefix);
@@ -110,9 +118,12 @@ impl Store {
         self.bucket.with(|bucket| bucket.stats.calls += 1);
 
         let faults = self.faults();
-        let (delay, error) = if faults.is_away {
-            (STORE_TIMEOUT, unavailable("the request timed out"))
-        } else if faults.refuses_keys {
+        if faults.is_away {
+            self.bucket.with(|bucket| bucket.stats.errors += 1);
+            return Err(self.time_out("request").await);
+        }
+
+        let (delay, error) = if faults.refuses_keys {
             let error = StoreError::new(StoreErrorKind::Refused, "400 ExpiredToken");
             (self.time_to_store(), error)
         } else if self.chance(faults.errors) {
@@ -180,8 +191,7 @@ impl Store {
         });
 
         if is_late {
-            self.wait(STORE_TIMEOUT).await;
-            return Err(unavailable("the request timed out"));
+            return Err(self.time_out("request").await);
         }
         self.wait(arrives_after + self.travel_time()).await;
         Ok(())
@@ -311,8 +321,7 @@ impl ObjectBody for Body {
     fn read(&mut self, len: usize) -> BoxFuture<'_, StoreResult<Bytes>> {
         Box::pin(async move {
             if self.store.faults().is_away {
-                self.store.wait(STORE_TIMEOUT).await;
-                return Err(unavailable("the response timed out"));
+                return Err(self.store.time_out("response").await);
             }
 
             let step = self.unread.read(len).await?;

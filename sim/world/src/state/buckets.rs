@@ -100,6 +100,8 @@ pub(crate) struct BucketState {
     /// By node. They replace the faults of the bucket.
     pub(crate) node_faults: BTreeMap<usize, StoreFaults>,
     pub(crate) stats: StoreStats,
+    /// Until when a fault lets a call wait for its timeout.
+    pub(crate) hangs_until: Duration,
     downloads: Vec<Download>,
 }
 
