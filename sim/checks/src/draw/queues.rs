@@ -7,17 +7,20 @@ use milena_world::{Ratio, Salt, Stream};
 use super::is_large;
 use super::subject::{Records, Subject};
 use crate::plan::queues::{
-    ADMIN, Cleanup, Isolation, JobSource, Letters, Order, QUEUE, QueueArgs, STATE_MIN_ISR,
+    ADMIN, Cleanup, GROWING, Isolation, JobSource, Letters, Order, QUEUE, QueueArgs, STATE_MIN_ISR,
     STATE_PARTITIONS, STATE_REPLICAS, WORKER,
 };
 use crate::plan::{Act, Args, DataLoss, Fault, Plan};
 use crate::workload::Work;
 use crate::workload::operation::queue::admin::QueueAdminArgs;
+use crate::workload::operation::queue::growing::GrowingArgs;
 use crate::workload::operation::queue::worker::{End, Mode, WorkerArgs};
 
 /// How many of the seeds without consumer groups and transactions have a queue. With both, a run
 /// would take too long.
 const QUEUES: Ratio = Ratio::new(1, 4);
+/// How many seeds of the subject have a topic that gets more partitions.
+const GROWTH: Ratio = Ratio::new(1, 3);
 /// How many clusters of the subject lose their share coordinators for a long time.
 const LONG_OUTAGES: Ratio = Ratio::new(1, 4);
 /// That time. A leader tries for 10 s to store its state.
@@ -116,6 +119,12 @@ fn draw_subject(plan: &mut Plan) {
     let has_time = plan.safety_ms * 1_000 > OUTAGE_US + 2_000_000;
     if plan.nodes > 1 && has_time && random.chance(LONG_OUTAGES) {
         add_long_outage(plan, random);
+    }
+
+    if random.chance(GROWTH) {
+        let pause_us = plan.safety_ms * 1_000 / random.between(8, 30);
+        let growing = Act::new(0, 0, GROWING, GrowingArgs { pause_us });
+        plan.acts.insert(0, growing);
     }
 }
 

@@ -28,7 +28,7 @@ pub(crate) const LONE_RECORDS: Rule = rule(
 );
 pub(crate) const SKIPPED_JOB: Rule = rule(
     "skipped-job",
-    "A share group gets every record that a log keeps, also after that log has lost others",
+    "A share group gets every record that a log keeps, also after that log has lost others or was added to its topic",
 );
 pub(crate) const SET_ASIDE: Rule = rule(
     "set-aside",

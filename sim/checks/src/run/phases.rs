@@ -21,7 +21,7 @@ use super::lag_limit::LagLimit;
 use super::lasting::{demand_coordinators, must_serve, watch_sickness};
 use super::metadata::check_control_plane;
 use super::outages::watch_outages;
-use super::queues::{check_lossy_queue, check_queues, start_last_workers};
+use super::queues::{check_growing_queue, check_lossy_queue, check_queues, start_last_workers};
 use super::security::check_security;
 use super::shared_limits::check_shared_limits;
 use super::tiering::TierWatch;
@@ -418,6 +418,7 @@ async fn check_all(
     check_transactions(context, plan).await?;
     check_queues(context, plan).await?;
     check_lossy_queue(context, plan).await?;
+    check_growing_queue(context).await;
     read_compacted(context, plan).await?;
     read_after_steps(context, plan).await?;
     read_reborn(context).await?;

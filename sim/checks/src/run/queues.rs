@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use milena_client::{Client, ClientError, Isolation, OffsetSpec};
 use milena_runtime::Runtime;
 use milena_types::Offset;
@@ -80,20 +81,30 @@ pub(super) async fn check_lossy_queue(context: &RunContext, plan: &Plan) -> Resu
         };
 
         for job in in_time(true, &runtime, "a queue", read).await? {
-            let what = format!(
-                "no worker gets the record that is now at {tp}@{}",
-                job.offset
-            );
-            let is_delivered = || {
-                context
-                    .progress
-                    .has_lossy_job(job.offset, job.value.clone())
-            };
-            let result = until(context, &what, is_delivered).await;
-            context.judge.check(&SKIPPED_JOB, result);
+            check_delivered(context, tp, job.offset, job.value.clone()).await;
         }
     }
     Ok(())
+}
+
+/// Requires that the worker of a topic that has grown gets the jobs of all its partitions.
+pub(super) async fn check_growing_queue(context: &RunContext) {
+    for (tp, offset, value) in context.progress.owed_jobs() {
+        context.cluster.world.stop_buggify();
+        check_delivered(context, tp, offset, Some(value)).await;
+    }
+}
+
+async fn check_delivered(
+    context: &RunContext,
+    tp: PlanPartition,
+    offset: Offset,
+    value: Option<Bytes>,
+) {
+    let what = format!("no worker gets the record that is now at {tp}@{offset}");
+    let is_delivered = || context.progress.has_got_job(offset, value.clone());
+    let result = until(context, &what, is_delivered).await;
+    context.judge.check(&SKIPPED_JOB, result);
 }
 
 struct Reader<'a> {

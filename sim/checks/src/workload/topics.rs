@@ -72,6 +72,7 @@ pub(crate) async fn show_topics(
             && !ADMIN_TOPICS.contains(&topic)
             && !ARCHIVE_TOPICS.contains(&topic)
             && topic != queues::ADMIN_TOPIC
+            && topic != queues::GROWING_TOPIC
             && topic != STRICT.topic
         {
             topics.push(Shown {

@@ -21,6 +21,8 @@ pub const ADMIN: &str = "queue-admin";
 pub const LOSSY: &str = "queue-lossy";
 /// Its share group.
 pub const LOSSY_GROUP: &str = "lossy";
+/// The operation that adds partitions to the topic of a share group.
+pub const GROWING: &str = "queue-growing";
 
 /// The topic of share coordinators, and its number in a [`PlanPartition`].
 pub const STATE_TOPIC: &str = internal_topics::SHARE_GROUP_STATE;
@@ -37,6 +39,8 @@ pub const JOB_TOPICS: u16 = 5_000;
 const LETTER_TOPICS: u16 = 5_100;
 /// The topic of [`ADMIN`], which is deleted and created again.
 pub const ADMIN_TOPIC: u16 = 5_200;
+/// The topic of [`GROWING`].
+pub const GROWING_TOPIC: u16 = 5_201;
 
 /// The most share sessions of a broker. The workers of a seed need less than half of them.
 pub const SESSIONS_MAX: u16 = 48;
@@ -278,7 +282,7 @@ impl Plan {
     /// Whether clients use share groups.
     pub fn has_share_groups(&self) -> bool {
         let mut kinds = self.acts.iter().map(|act| act.kind.as_str());
-        kinds.any(|kind| [QUEUE, ADMIN, LOSSY].contains(&kind))
+        kinds.any(|kind| [QUEUE, ADMIN, LOSSY, GROWING].contains(&kind))
     }
 
     /// The partitions of jobs, and those of the coordinators of share groups.

@@ -93,8 +93,11 @@ struct State {
     adding_voters: Vec<u16>,
     /// How many of [`ADMIN_TOPICS`] are taken.
     admin_topics: usize,
-    /// What the worker of a topic that may lose records has got. A value names its partition.
-    lossy_jobs: BTreeSet<(Offset, Option<Bytes>)>,
+    /// What the workers of `queue-lossy` and `queue-growing` have got. A value names its partition.
+    got_jobs: BTreeSet<(Offset, Option<Bytes>)>,
+    /// Whether the group of `queue-growing` has finished a job, and the jobs written since then.
+    has_finished_growing_job: bool,
+    owed_jobs: Vec<(PlanPartition, Offset, Bytes)>,
 }
 
 impl Progress {
@@ -194,12 +197,29 @@ impl Progress {
         })
     }
 
-    pub(crate) fn got_lossy_job(&self, offset: Offset, value: Option<Bytes>) {
-        self.with(|state| state.lossy_jobs.insert((offset, value)));
+    pub(crate) fn got_job(&self, offset: Offset, value: Option<Bytes>) {
+        self.with(|state| state.got_jobs.insert((offset, value)));
     }
 
-    pub(crate) fn has_lossy_job(&self, offset: Offset, value: Option<Bytes>) -> bool {
-        self.with(|state| state.lossy_jobs.contains(&(offset, value)))
+    pub(crate) fn has_got_job(&self, offset: Offset, value: Option<Bytes>) -> bool {
+        self.with(|state| state.got_jobs.contains(&(offset, value)))
+    }
+
+    pub(crate) fn finished_growing_job(&self) {
+        self.with(|state| state.has_finished_growing_job = true);
+    }
+
+    pub(crate) fn has_finished_growing_job(&self) -> bool {
+        self.with(|state| state.has_finished_growing_job)
+    }
+
+    /// A worker must get this job before the run ends.
+    pub(crate) fn owe_job(&self, tp: PlanPartition, offset: Offset, value: Bytes) {
+        self.with(|state| state.owed_jobs.push((tp, offset, value)));
+    }
+
+    pub(crate) fn owed_jobs(&self) -> Vec<(PlanPartition, Offset, Bytes)> {
+        self.with(|state| state.owed_jobs.clone())
     }
 
     pub(crate) fn topic_made(&self) {

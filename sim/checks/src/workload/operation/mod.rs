@@ -133,6 +133,7 @@ static TABLE: &[&Operation] = &[
     &provoke::OPERATION,
     &queue::jobs::OPERATION,
     &queue::admin::OPERATION,
+    &queue::growing::OPERATION,
     &queue::jobs::SHARE,
     &queue::lossy::OPERATION,
     &queue::worker::OPERATION,

@@ -10,10 +10,10 @@ use milena_client::{
 use milena_runtime::Runtime;
 use milena_types::Offset;
 
-use super::lossy;
+use super::{configure_patient_group, lossy};
 use crate::plan::PlanPartition;
 use crate::plan::queues::{
-    Cleanup, JOB_TOPICS, JobSource, QUEUE, Queue, QueueArgs, SHARED_TOPIC, SharedTopic,
+    Cleanup, JOB_TOPICS, JobSource, LOSSY_GROUP, QUEUE, Queue, QueueArgs, SHARED_TOPIC, SharedTopic,
 };
 use crate::plan::typed::arguments;
 use crate::workload::RunContext;
@@ -229,7 +229,7 @@ pub(crate) async fn configure_group_of(
     topic: u16,
 ) {
     if topic == lossy::TOPIC && lossy::is_in(context.cluster.plan()) {
-        lossy::configure_group(client, runtime).await;
+        configure_patient_group(client, runtime, LOSSY_GROUP, "earliest").await;
     }
     for queue in context.cluster.plan().queues() {
         if queue.topic() == topic {

@@ -1,7 +1,7 @@
 //! A worker of a topic that may lose records. The oracles of other queues know a job by its offset,
 //! which here can be used again. So this worker only notes what it gets.
 
-use milena_client::{Client, ConfigChange, ShareConsumer, ShareConsumerConfig};
+use milena_client::{ShareConsumer, ShareConsumerConfig};
 use milena_runtime::Runtime;
 
 use super::REQUEST;
@@ -27,19 +27,6 @@ pub(crate) fn is_in(plan: &Plan) -> bool {
     plan.acts.iter().any(|act| act.kind == LOSSY)
 }
 
-/// Must end before the topic is created, so that no broker uses the defaults.
-pub(super) async fn configure_group(client: &Client, runtime: &Runtime) {
-    let settings = [
-        ("share.auto.offset.reset", "earliest"),
-        ("share.record.lock.duration.ms", "2000"),
-        ("share.delivery.count.limit", "10"),
-    ];
-    let changes = settings.map(|(key, value)| ConfigChange::Set(key.into(), value.into()));
-    while client.alter_group(LOSSY_GROUP, &changes).await.is_err() {
-        runtime.sleep(AGAIN).await;
-    }
-}
-
 async fn run(context: RunContext, runtime: Runtime, (): ()) {
     let client = client(&context, &runtime, LOSSY, REQUEST);
     let config = ShareConsumerConfig::new(LOSSY_GROUP);
@@ -50,9 +37,7 @@ async fn run(context: RunContext, runtime: Runtime, (): ()) {
     while !context.progress.readers_end() {
         match runtime.timeout(REQUEST, consumer.next()).await {
             Ok(Ok(job)) => {
-                context
-                    .progress
-                    .got_lossy_job(job.offset, job.value.clone());
+                context.progress.got_job(job.offset, job.value.clone());
                 drop(job.accept());
             }
             Ok(Err(_)) => runtime.sleep(AGAIN).await,
