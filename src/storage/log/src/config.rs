@@ -34,6 +34,8 @@ pub struct LogConfig {
     /// Whether records before the first segment may lie in an object store:
     /// `remote.storage.enable`. Then the log may start below that segment.
     pub is_tiered: bool,
+    /// Whether the node has an object store, so that the topic can be tiered at any time.
+    pub has_store: bool,
 }
 
 impl LogConfig {
@@ -54,6 +56,7 @@ impl LogConfig {
         producer_id_expiration_ms: 86_400_000,
         compacted: false,
         is_tiered: false,
+        has_store: false,
     };
 }
 

@@ -353,6 +353,39 @@ fn records_that_were_deleted_before_tiering_began_do_not_come_back() {
     assert_eq!(starts(&open_tiered(&disk).unwrap()), (14, 14));
 }
 
+#[test]
+fn segments_that_were_deleted_just_before_tiering_began_stay_below_the_start() {
+    let disk = CrashDisk::new(0);
+    block_on(log_of(&disk, WRITTEN.get()).close()).unwrap();
+
+    let config = LogConfig {
+        has_store: true,
+        ..SMALL
+    };
+    let mounted = disk.mount();
+    let points = points(&mounted).unwrap();
+    let (mut log, _) = block_on(Log::open_with(&mounted, &points, DIR, config, WRITTEN)).unwrap();
+    block_on(log.raise_start(Offset(25), Offset(49))).unwrap();
+    drop(log);
+
+    disk.power_loss();
+    assert_eq!(starts(&open_tiered(&disk).unwrap()), (25, 25));
+}
+
+#[test]
+fn a_remote_part_that_was_forgotten_does_not_come_back_with_tiering() {
+    let disk = closed_with_remote_part(0);
+    let mounted = disk.mount();
+    let points = points(&mounted).unwrap();
+    let (mut log, _) = block_on(Log::open_with(&mounted, &points, DIR, SMALL, WRITTEN)).unwrap();
+    assert_eq!(starts(&log), (25, 25));
+    block_on(log.forget_remote_part()).unwrap();
+    drop(log);
+
+    disk.power_loss();
+    assert_eq!(starts(&open_tiered(&disk).unwrap()), (25, 25));
+}
+
 /// Opens a log of format 5 that `plant` has made, with a power loss at each step.
 fn migrate_at_each_step(plant: impl Fn(&CrashDisk), local_start: i64) {
     for seed in 0..4 {

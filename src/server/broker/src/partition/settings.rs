@@ -32,6 +32,7 @@ pub(crate) struct BrokerSettings {
     node_id: NodeId,
     producer_id_expiration_ms: Shared<i64>,
     lag_time_max: Duration,
+    has_store: bool,
 }
 
 impl BrokerSettings {
@@ -45,6 +46,7 @@ impl BrokerSettings {
             node_id: server.node_id,
             producer_id_expiration_ms: runtime.shared(running.producer_id_expiration_ms),
             lag_time_max: server.replication.lag_time_max,
+            has_store: server.tiering.is_some(),
         }
     }
 
@@ -74,6 +76,7 @@ impl BrokerSettings {
                 // offsets may be missing if the topic may have been compacted
                 compacted: topic.cleanup_policy.compact || topic.deletes_nothing,
                 is_tiered: topic.tiering.is_enabled,
+                has_store: self.has_store,
             },
             replica: ReplicaConfig {
                 min_insync_replicas: u32::try_from(topic.min_insync_replicas).unwrap_or(1).max(1),

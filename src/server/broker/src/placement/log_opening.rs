@@ -59,6 +59,12 @@ impl WantedLog {
         let listed = self.listed.as_ref()?;
         (listed.directory == directory.id()).then_some(&listed.files)
     }
+
+    /// Whether its topic has asked for its remote records to be deleted. The log then opens without them.
+    fn drops_remote_part(&self) -> bool {
+        let tiering = &self.settings.tiering;
+        !tiering.is_enabled && tiering.deletes_on_disable && !self.settings.deletes_nothing
+    }
 }
 
 /// Opens logs.
@@ -129,15 +135,6 @@ impl LogOpening {
             }
         };
 
-        // The topic has asked for its remote records to be deleted, so the log has opened without them.
-        let tiering = &wanted.settings.tiering;
-        if !tiering.is_enabled && tiering.deletes_on_disable && !wanted.settings.deletes_nothing {
-            audit!(
-                &wanted.id,
-                PartitionStep::DropsRemote(opened.log.local_start())
-            );
-        }
-
         let mut partition = Partition::new(
             &self.runtime,
             &self.services,
@@ -195,7 +192,12 @@ impl LogOpening {
             );
         }
 
-        let (log, is_created) = opened?;
+        let (mut log, is_created) = opened?;
+        if wanted.drops_remote_part() {
+            audit!(&wanted.id, PartitionStep::DropsRemote(log.local_start()));
+            log.forget_remote_part().await?;
+        }
+
         let should_exist = is_created && !wanted.replica.is_new;
         let was_cut_short = !is_created && directory.journal().has_lost(log.dir());
         let was_replaced =

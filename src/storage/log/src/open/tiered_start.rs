@@ -112,10 +112,12 @@ impl Log {
         Ok(())
     }
 
-    /// Confirms `start` before the checkpoint gets it. A log that has switched tiering off goes on
-    /// doing so, because it may switch it on again.
+    /// Confirms `start` before the checkpoint gets it. A log that is not tiered does so too if it
+    /// can be at its next opening, which would otherwise doubt this start.
     pub(crate) async fn confirm_start(&mut self, start: Offset) -> io::Result<()> {
-        if !self.config.is_tiered && self.start_marker == StartMarker::Absent {
+        let config = &self.config;
+        let can_be_tiered = config.is_tiered || (config.has_store && !config.compacted);
+        if !can_be_tiered && self.start_marker == StartMarker::Absent {
             return Ok(());
         }
 

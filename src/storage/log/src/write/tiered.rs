@@ -52,6 +52,21 @@ impl Log {
         self.start
     }
 
+    /// Makes the start of a log durable that was opened without its remote part, because its topic
+    /// has asked to delete that part. Otherwise the start would go back after a crash, once the
+    /// topic is tiered again.
+    pub async fn forget_remote_part(&mut self) -> Result<(), LogError> {
+        let start = self.log_start_offset().offset();
+        let recorded = self.writer.points().log_starts().get(&self.dir);
+        if recorded.unwrap_or(Offset::ZERO) >= start {
+            return Ok(());
+        }
+
+        let confirmed = self.confirm_start(start).await;
+        confirmed.map_err(failed(&self.dir, "marking its start failed"))?;
+        self.record_start(start).await
+    }
+
     /// The producer snapshot at `offset`, where a segment starts.
     pub async fn snapshot_at(&mut self, offset: Offset) -> Result<Bytes, LogError> {
         let dir = self.dir.clone();
