@@ -2,6 +2,7 @@
 //! checkpoints, new partitions go to the one with the fewest, an unusable directory is skipped, and
 //! directories that do not belong together are rejected without changes.
 
+mod by_hand;
 mod moves;
 
 use std::collections::BTreeSet;

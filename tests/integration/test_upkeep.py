@@ -166,6 +166,9 @@ def test_a_disk_is_emptied_into_another(lab: Lab) -> None:
     for partition in "0123":
         cluster.milena("produce", "orders", "--partition", partition, stdin=f"{partition}\n")
 
+    aside = next((lab.folder / "first").glob("orders-?")) / "00000000000000000000.log.aside"
+    aside.write_text("the only copy")
+
     with pytest.raises(AssertionError, match="has no log directory /third"):
         cluster.milena("cluster", "move-to-disk", "/third", "--broker", "1", "--topic", "orders")
     assert "2 of 2 have arrived" in cluster.milena("cluster", "move-to-disk", second, "--broker", "1", "--from", first, "--wait")
@@ -173,6 +176,7 @@ def test_a_disk_is_emptied_into_another(lab: Lab) -> None:
     disks = json.loads(cluster.milena("cluster", "disks", "--json"))
     assert {disk["directory"]: len(disk["replicas"]) for disk in disks} == {first: 0, second: 4}
     assert sorted(record["value"] for record in cluster.records("orders")) == list("0123")
+    assert [file.read_text() for file in (lab.folder / "first").glob("orders-*-stray/*.aside")] == ["the only copy"]
 
 
 def test_a_running_move_to_a_disk_is_redirected_and_cancelled(lab: Lab) -> None:

@@ -7,8 +7,10 @@ use std::sync::Arc;
 
 use milena_broker::Role;
 use milena_config::ServerConfig;
-use milena_log::LogError;
+use milena_log::journal::{JOURNAL, is_marker};
 use milena_log::meta_properties::{MetaProperties, UNASSIGNED};
+use milena_log::names::{is_deleted_dir, is_stray_dir};
+use milena_log::{LogError, RESERVE};
 use milena_metalog::names::BOOTSTRAP_RECORDS;
 use milena_metalog::{Endpoint, MetaFormat, MetaLogError, ReplicaKey, Voter};
 use milena_probe::sometimes;
@@ -52,6 +54,18 @@ pub enum DirectoryError {
         path: String,
         /// One of the files.
         first: String,
+    },
+    /// It was copied or moved after a crash, and its journal was left behind.
+    #[error(
+        "the data directory {path} lacks its hidden files, and `{JOURNAL}` has the last \
+         acknowledged records of {log}; `mv old/* new/` leaves these files behind, so move them \
+         too; if they are gone, create an empty `{JOURNAL}` to start without those records"
+    )]
+    WithoutJournal {
+        /// The directory.
+        path: String,
+        /// One of the logs that used the journal.
+        log: String,
     },
     /// It belongs to another node.
     #[error(
@@ -380,8 +394,39 @@ async fn inspect(runtime: &Runtime, path: &str) -> Result<(), DirectoryError> {
         .peek(path)
         .await
         .map_err(|error| unusable(path, error))?;
-    for name in unrelated_files(path, entries.as_deref().unwrap_or_default())? {
+    let entries = entries.unwrap_or_default();
+    for name in unrelated_files(path, &entries)? {
         tracing::warn!("the new data directory {path} has the file {name:?}, which is ignored");
+    }
+    check_hidden_files(runtime, path, &entries).await
+}
+
+/// Refuses a directory whose logs need a journal that probably lies where they have come from. Once
+/// the logs are opened, it could not be replayed any more.
+async fn check_hidden_files(
+    runtime: &Runtime,
+    path: &str,
+    entries: &[Entry],
+) -> Result<(), DirectoryError> {
+    let hidden = [JOURNAL, RESERVE, ".lock"];
+    if entries.iter().any(|entry| hidden.contains(&&*entry.name)) {
+        return Ok(());
+    }
+
+    for Entry { name, kind, .. } in entries {
+        if *kind != EntryKind::Directory || is_deleted_dir(name) || is_stray_dir(name) {
+            continue;
+        }
+
+        // A log that cannot be listed cannot be opened either, and keeps its marker.
+        let files = runtime.storage.peek(&format!("{path}/{name}")).await;
+        let files = files.ok().flatten().unwrap_or_default();
+        if files.iter().any(|file| is_marker(&file.name)) {
+            return Err(DirectoryError::WithoutJournal {
+                path: path.to_owned(),
+                log: name.clone(),
+            });
+        }
     }
     Ok(())
 }

@@ -505,7 +505,7 @@ async fn load(
 ) -> Result<Vec<LogDirectory>, StartError> {
     let mut loaded = Vec::new();
     for usable in &all.usable {
-        match load_one(runtime, config, usable, metadata_points).await {
+        match load_one(runtime, config, usable, &all.usable, metadata_points).await {
             Ok(directory) => loaded.push(directory),
             Err(error) if usable.role.metadata => return Err(error.into()),
             Err(error) => {
@@ -535,6 +535,7 @@ pub(crate) async fn load_one(
     runtime: &Runtime,
     config: &ServerConfig,
     directory: &NodeDirectory,
+    all: &[NodeDirectory],
     metadata_points: &RecoveryPoints,
 ) -> Result<LogDirectory, LogError> {
     let points = if directory.role.metadata {
@@ -553,7 +554,10 @@ pub(crate) async fn load_one(
     }
 
     let id = directory.properties.directory_id;
-    let disk = directory.disk.clone();
+    let others = all
+        .iter()
+        .filter(|other| other.properties.directory_id != id);
+    let other_disks = others.map(|other| other.disk.clone()).collect();
 
     // The memory for requests follows the limit of a container, so a part of it does too.
     let tail_bytes = (config.queued_max_request_bytes / 4 / config.log_dirs.len().max(1)) as u64;
@@ -561,10 +565,10 @@ pub(crate) async fn load_one(
         runtime,
         id,
         directory.role,
-        disk,
         points,
         config.journal,
         tail_bytes,
+        other_disks,
     )
     .await
 }

@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use milena_broker::{LogDirectories, StoppedLogs};
+use milena_broker::{LogDirectories, LogDirectory, StoppedLogs};
 use milena_config::ServerConfig;
-use milena_log::RecoveryPoints;
 use milena_log::deletion::set_aside;
 use milena_log::meta_properties::MetaProperties;
+use milena_log::{LogError, RecoveryPoints};
 use milena_metadata::Image;
 use milena_metalog::Endpoint;
 use milena_runtime::{BoxFuture, Disk, Runtime, io};
 use milena_types::DirectoryId;
 
-use crate::data_directory::{DirectoryError, NodeDirectories, lock_formatted};
+use crate::data_directory::{DirectoryError, NodeDirectories, NodeDirectory, lock_formatted};
 use crate::error::StartError;
 use crate::listeners;
 use crate::node::load_one;
@@ -75,6 +75,11 @@ impl StoppedNode {
         Ok(Some(endpoint))
     }
 
+    async fn load(&self, directory: &NodeDirectory) -> Result<LogDirectory, LogError> {
+        let all = &self.directories.usable;
+        load_one(&self.runtime, &self.config, directory, all, &self.points).await
+    }
+
     /// Replays the journals, and looks at the logs of all partitions. `image` has their settings.
     pub fn logs<'a>(&'a self, image: &'a Image) -> BoxFuture<'a, Result<StoppedLogs, String>> {
         Box::pin(async move {
@@ -84,7 +89,7 @@ impl StoppedNode {
 
             let mut loaded = Vec::new();
             for directory in &self.directories.usable {
-                let opened = load_one(&self.runtime, &self.config, directory, &self.points).await;
+                let opened = self.load(directory).await;
                 loaded.push(opened.map_err(|error| error.to_string())?);
             }
 
@@ -101,7 +106,7 @@ impl StoppedNode {
     ) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(async move {
             for directory in &self.directories.usable {
-                let opened = load_one(&self.runtime, &self.config, directory, &self.points).await;
+                let opened = self.load(directory).await;
                 let opened = opened.map_err(io::Error::other)?;
                 opened.journal().losses_are_reported().await?;
 

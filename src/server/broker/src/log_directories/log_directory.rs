@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 use milena_config::JournalSettings;
+use milena_log::journal::Surroundings;
 use milena_log::names::{SIDELINED_EPOCHS, is_aside, is_rescue_dir};
 use milena_log::{Committer, Journal, JournalConfig, LogError, OffsetCheckpoint, RecoveryPoints};
 use milena_probe::audit;
@@ -58,17 +59,18 @@ pub struct LogDirectory {
 }
 
 impl LogDirectory {
-    /// Opens the directory with the `directory.id` `id`: reads its high watermarks, replays its
-    /// journal and starts its group commit.
+    /// Opens the directory of `points`, whose `directory.id` is `id`: reads its high watermarks, replays its
+    /// journal and starts its group commit. No log may be open yet in the node's `other_disks`.
     pub async fn open(
         runtime: &Runtime,
         id: DirectoryId,
         role: Role,
-        disk: Arc<dyn Disk>,
         points: RecoveryPoints,
         journal: JournalSettings,
         tail_bytes_max: u64,
+        other_disks: Vec<Arc<dyn Disk>>,
     ) -> Result<LogDirectory, LogError> {
+        let disk = points.disk().clone();
         let otherwise = "partitions start with their log's beginning as high watermark";
         let high_watermarks =
             OffsetCheckpoint::load(runtime, &disk, HIGH_WATERMARKS, otherwise).await?;
@@ -80,7 +82,11 @@ impl LogDirectory {
             tail_bytes_max: tail_bytes_max.min(journal.bytes.saturating_mul(2)),
             flood_rate: FLOOD_RATE,
         };
-        let journal = Journal::recover(runtime, &disk, &points, config).await?;
+        let surroundings = Surroundings {
+            expected: high_watermarks.all().into_keys().collect(),
+            other_disks,
+        };
+        let journal = Journal::recover(runtime, &disk, &points, config, &surroundings).await?;
 
         Ok(LogDirectory {
             id,

@@ -139,10 +139,10 @@ mod tests {
             &runtime,
             Uuid([1; 16]),
             role,
-            disk.clone(),
             points,
             journal,
             0,
+            Vec::new(),
         );
         let directory = directory.await.unwrap();
 

@@ -238,7 +238,7 @@ mod tests {
             let points = RecoveryPoints::load(&runtime, &mounted).await.unwrap();
             let journal = ServerConfig::default().journal;
             let directory =
-                LogDirectory::open(&runtime, DIRECTORY, role, mounted, points, journal, 0)
+                LogDirectory::open(&runtime, DIRECTORY, role, points, journal, 0, Vec::new())
                     .await
                     .unwrap();
             let directories = LogDirectories::new(&runtime, vec![directory], Vec::new());

@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use milena_log::LogError;
-use milena_log::deletion::{RootEntry, delete_dir, set_aside, what_is};
+use milena_log::deletion::{RootEntry, delete_dir, move_aside_files, set_aside, what_is};
+use milena_log::names::{STRAY_DIR_SUFFIX, last_name_of};
 use milena_probe::sometimes;
 use milena_runtime::{Entropy, io};
 use milena_types::{TopicId, Uuid};
@@ -87,6 +88,23 @@ impl LogRemoval {
             self.delay_ms,
         )
         .await
+    }
+
+    /// Takes the set-aside files out of the log in `dir` of `directory`. The log is about to be
+    /// deleted there, and a copy of it does not have them.
+    pub(crate) async fn keep_aside_files(
+        &self,
+        directory: &LogDirectory,
+        dir: &str,
+    ) -> io::Result<()> {
+        let to = last_name_of(dir, self.unique(), STRAY_DIR_SUFFIX);
+        if move_aside_files(directory.disk(), dir, &to).await? {
+            tracing::warn!(
+                directory = directory.disk().path(),
+                "`{dir}` leaves this directory, and the records that it had set aside stay in `{to}`"
+            );
+        }
+        Ok(())
     }
 
     /// Renames the second copy of a log in `dir` of `directory`, so that it is kept but not served.

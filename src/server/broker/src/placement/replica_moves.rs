@@ -511,6 +511,18 @@ impl ReplicaMover {
             return Ok(Switch::Done);
         }
 
+        let dir = partition.name.to_string();
+        match self.removal.keep_aside_files(from, &dir).await {
+            Ok(()) => {}
+            Err(error) if milena_log::is_no_space(&error) => {
+                return Err(format!("its set-aside files cannot be kept: {error}"));
+            }
+            Err(error) => {
+                from.fail(&format!("{dir}: {error}"));
+                return Ok(Switch::Done);
+            }
+        }
+
         let start = log.log_start_offset();
         let end = log.log_end_offset();
         let mut new = copy.log.take().expect("it is open");
@@ -531,7 +543,6 @@ impl ReplicaMover {
         let mut config = *log.config();
         config.is_tiered |= start.offset() < log.local_start();
 
-        let dir = partition.name.to_string();
         let disk = copy.destination.disk();
         let points = copy.destination.points();
         let cleaned = from.points().cleaned().get(&dir);

@@ -363,7 +363,7 @@ impl Partition {
         );
 
         match move_aside_files(directory.disk(), &dir, &to).await {
-            Ok(()) => {}
+            Ok(_) => {}
             Err(error) if milena_log::is_no_space(&error) => {
                 tracing::warn!(
                     partition = %self.name,

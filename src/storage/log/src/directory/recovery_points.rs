@@ -280,7 +280,8 @@ impl RecoveryPoints {
         self.enter(|state| state.fenced.clone())
     }
 
-    pub(crate) fn disk(&self) -> &Arc<dyn Disk> {
+    /// The log directory.
+    pub fn disk(&self) -> &Arc<dyn Disk> {
         &self.0.disk
     }
 

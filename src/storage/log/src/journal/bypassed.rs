@@ -9,9 +9,17 @@ use milena_batch::StoredBatch;
 use milena_runtime::{Disk, File, io};
 use milena_types::Offset;
 
+use super::absent::make_shelter;
 use super::format::Entry;
 use crate::files::checkpoint::replace;
 use crate::names::{ASIDE_SUFFIX, join};
+
+/// Why a log cannot get its batches back.
+#[derive(Clone, Copy)]
+pub(super) enum Cause {
+    Changed,
+    Away,
+}
 
 /// The batches that the journal has and their log lacks.
 #[derive(Default)]
@@ -65,15 +73,31 @@ impl MissingBatches {
         }
     }
 
-    /// Writes the batches to a file in `dir`, durably, and reports them. Returns whether there are
+    /// Writes the batches of the log `dir` to a file, durably, and reports them. Returns whether there are
     /// any. The name has the journal's `run`, so that only a repeated replay replaces the file.
-    pub async fn keep(self, disk: &Arc<dyn Disk>, dir: &str, run: u64) -> io::Result<bool> {
+    pub async fn keep(
+        self,
+        disk: &Arc<dyn Disk>,
+        dir: &str,
+        run: u64,
+        cause: Cause,
+    ) -> io::Result<bool> {
         let Some(first) = self.offsets.first() else {
             return Ok(false);
         };
 
+        let (folder, why) = match cause {
+            Cause::Changed => (
+                dir.to_owned(),
+                "another program, such as Apache Kafka, changed the log before the journal was replayed",
+            ),
+            Cause::Away => (
+                make_shelter(disk, dir, run).await?,
+                "its folder was in no log directory when the journal was replayed",
+            ),
+        };
         let base = first.start.get();
-        let path = join(dir, &format!("{base:020}.journal-{run}{ASIDE_SUFFIX}"));
+        let path = join(&folder, &format!("{base:020}.journal-{run}{ASIDE_SUFFIX}"));
         replace(disk, &path, self.bytes).await?;
 
         let mut ranges = Vec::new();
@@ -83,9 +107,8 @@ impl MissingBatches {
         let offsets = ranges.join(", ");
         tracing::error!(
             directory = disk.path(),
-            "`{dir}` has lost the records that were written at offsets {offsets}: another program, \
-             such as Apache Kafka, changed the log before the journal was replayed. They are kept \
-             in `{path}`, which has the format of a segment"
+            "`{dir}` has lost the records that were written at offsets {offsets}: {why}. They are \
+             kept in `{path}`, which has the format of a segment"
         );
         Ok(true)
     }

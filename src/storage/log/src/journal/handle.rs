@@ -11,6 +11,7 @@ use milena_runtime::sync::{OwnedSemaphorePermit, Semaphore};
 use milena_runtime::{Disk, File, Runtime, Shared, Signal, io};
 use milena_types::Offset;
 
+use super::absent::Surroundings;
 use super::file::{Storage, sync_or_fence};
 use super::format::{BLOCK, FIRST_GROUP, GROUP_LEN_MAX, GroupBuilder};
 use super::recover::recover;
@@ -176,14 +177,15 @@ impl Journal {
         disk: &Arc<dyn Disk>,
         points: &RecoveryPoints,
         config: JournalConfig,
+        surroundings: &Surroundings,
     ) -> Result<Journal, LogError> {
         let replay_failed = || failed(disk.path(), "replaying its journal failed");
         let mut lost = lost::read(disk).await.map_err(replay_failed())?;
-        let mut recovered = recover(points, config.length_max(), &mut lost).await;
+        let mut recovered = recover(points, config.length_max(), surroundings, &mut lost).await;
 
         // a sync that failed for lack of space has fenced the directory, and is never repeated
         if points.fenced().is_none() && points.reserve().release_if_full(&recovered).await {
-            recovered = recover(points, config.length_max(), &mut lost).await;
+            recovered = recover(points, config.length_max(), surroundings, &mut lost).await;
         }
         let storage = recovered.map_err(replay_failed())?;
 

@@ -7,6 +7,7 @@ use milena_probe::reachable;
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Open, io};
 
+use super::absent::Surroundings;
 use super::file::{JOURNAL, JournalFile, Storage};
 use super::format::{BLOCK, Cursor, FIRST_GROUP, Header};
 use super::lost;
@@ -18,6 +19,7 @@ use crate::{RecoveryPoints, is_no_space};
 pub(super) async fn recover(
     points: &RecoveryPoints,
     length_max: u64,
+    surroundings: &Surroundings,
     lost: &mut BTreeSet<String>,
 ) -> io::Result<Option<Storage>> {
     let disk = points.disk();
@@ -60,7 +62,7 @@ pub(super) async fn recover(
             run,
             next: stored.header.oldest,
         };
-        let cut_short = replay(disk, points, &mut groups).await?;
+        let cut_short = replay(disk, points, surroundings, &mut groups).await?;
         if !cut_short.is_empty() {
             lost.extend(cut_short);
             lost::write(disk, lost).await?;

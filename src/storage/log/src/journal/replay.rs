@@ -9,7 +9,8 @@ use milena_probe::{reachable, sometimes};
 use milena_runtime::{Disk, File, Open, io};
 use milena_types::{Offset, TopicId};
 
-use super::bypassed::MissingBatches;
+use super::absent::{Surroundings, Whereabouts};
+use super::bypassed::{Cause, MissingBatches};
 use super::format::{BLOCK, Cursor, Entry, FIRST_GROUP, GROUP_HEAD_LEN, GroupHead, decode_group};
 use super::marker;
 use crate::files::partition_metadata;
@@ -99,6 +100,10 @@ impl Groups<'_> {
 /// A log that the journal names.
 #[derive(Default)]
 struct NamedLog {
+    /// The log directory to which it was moved.
+    moved_to: Option<Arc<dyn Disk>>,
+    /// Whether it should be there, and is in no log directory.
+    is_away: bool,
     /// The names of its files. Empty if it is gone.
     files: BTreeSet<String>,
     /// `None` if it is unknown. Then the log will not open, and the marker alone decides.
@@ -113,6 +118,7 @@ struct NamedLog {
 pub(super) async fn replay(
     disk: &Arc<dyn Disk>,
     points: &RecoveryPoints,
+    surroundings: &Surroundings,
     groups: &mut Groups<'_>,
 ) -> io::Result<Vec<String>> {
     let mut logs: BTreeMap<String, NamedLog> = BTreeMap::new();
@@ -120,13 +126,17 @@ pub(super) async fn replay(
     while let Some(entries) = groups.next().await? {
         for entry in entries {
             if !logs.contains_key(&entry.dir) {
-                logs.insert(entry.dir.clone(), NamedLog::read(disk, &entry.dir).await?);
+                let log = NamedLog::find(disk, surroundings, &entry).await?;
+                logs.insert(entry.dir.clone(), log);
             }
             let log = logs.get_mut(&entry.dir).expect("it was just inserted");
+            let disk = &log.moved_to.as_ref().unwrap_or(disk).clone();
 
             // The recovery point of a bypassed log may cover other records with the same offsets.
             let is_unsynced = entry.place.end > points.get(&entry.dir);
-            if log.was_bypassed(&entry) {
+            if log.is_away && is_unsynced {
+                log.missing.compare(&entry, None).await?;
+            } else if log.was_bypassed(&entry) {
                 log.look_for(disk, &entry, is_unsynced).await?;
             } else if is_unsynced {
                 bytes += log.apply(disk, entry).await?;
@@ -137,11 +147,20 @@ pub(super) async fn replay(
     let mut segments = Vec::new();
     let mut cut_short = Vec::new();
     for (dir, log) in logs {
-        segments.extend(log.segments.into_values());
+        match &log.moved_to {
+            Some(other) => sync_all(other, &Vec::from_iter(log.segments.into_values())).await?,
+            None => segments.extend(log.segments.into_values()),
+        }
 
         // Without the guard, Kafka has run on this log, and the replicas have agreed on their records
         // since. With the guard, this replica must not lead the others.
-        let lacks_records = log.missing.keep(disk, &dir, groups.run).await?;
+        let home = log.moved_to.as_ref().unwrap_or(disk);
+        let cause = if log.is_away {
+            Cause::Away
+        } else {
+            Cause::Changed
+        };
+        let lacks_records = log.missing.keep(home, &dir, groups.run, cause).await?;
         if lacks_records && log.files.contains(marker::GUARD) {
             cut_short.push(dir);
         }
@@ -151,9 +170,7 @@ pub(super) async fn replay(
     }
 
     reachable!("journal: entries were replayed");
-    for result in disk.sync_many(&segments).await {
-        result?;
-    }
+    sync_all(disk, &segments).await?;
 
     tracing::info!(
         directory = disk.path(),
@@ -164,14 +181,49 @@ pub(super) async fn replay(
     Ok(cut_short)
 }
 
+async fn sync_all(disk: &Arc<dyn Disk>, segments: &[Arc<dyn File>]) -> io::Result<()> {
+    if segments.is_empty() {
+        return Ok(());
+    }
+    disk.sync_many(segments).await.into_iter().collect()
+}
+
 impl NamedLog {
-    async fn read(disk: &Arc<dyn Disk>, dir: &str) -> io::Result<NamedLog> {
+    /// The log of `entry`, wherever it is now.
+    async fn find(
+        disk: &Arc<dyn Disk>,
+        surroundings: &Surroundings,
+        entry: &Entry,
+    ) -> io::Result<NamedLog> {
+        let Entry { dir, place, .. } = entry;
+        if let Some(log) = NamedLog::read(disk, dir).await? {
+            return Ok(log);
+        }
+
+        Ok(match surroundings.find(disk, dir, place.topic_id).await? {
+            Whereabouts::Deleted => {
+                reachable!("journal: it named a log that was deleted");
+                NamedLog::default()
+            }
+            Whereabouts::MovedTo(other) => {
+                let log = NamedLog::read(&other, dir).await?.unwrap_or_default();
+                NamedLog {
+                    moved_to: Some(other),
+                    ..log
+                }
+            }
+            Whereabouts::Away => NamedLog {
+                is_away: true,
+                ..NamedLog::default()
+            },
+        })
+    }
+
+    /// `None` if there is no such folder.
+    async fn read(disk: &Arc<dyn Disk>, dir: &str) -> io::Result<Option<NamedLog>> {
         let entries = match disk.list(dir).await {
             Ok(entries) => entries,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                reachable!("journal: it named a log that was deleted");
-                return Ok(NamedLog::default());
-            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(error),
         };
 
@@ -181,12 +233,11 @@ impl NamedLog {
             Err(_) => None,
         };
 
-        Ok(NamedLog {
+        Ok(Some(NamedLog {
             files: entries.into_iter().map(|entry| entry.name).collect(),
             topic_id,
-            segments: BTreeMap::new(),
-            missing: MissingBatches::default(),
-        })
+            ..NamedLog::default()
+        }))
     }
 
     /// Whether the marker of `entry` is gone, and its witness is not.

@@ -135,12 +135,12 @@ pub async fn set_aside(
 }
 
 /// Moves the set-aside files of the log in `dir` into the directory `to`, durably, so that they are
-/// not deleted with the log.
-pub async fn move_aside_files(disk: &Arc<dyn Disk>, dir: &str, to: &str) -> io::Result<()> {
+/// not deleted with the log. Returns whether it had any.
+pub async fn move_aside_files(disk: &Arc<dyn Disk>, dir: &str, to: &str) -> io::Result<bool> {
     let mut files = disk.list(dir).await?;
     files.retain(|file| is_aside(&file.name));
     if files.is_empty() {
-        return Ok(());
+        return Ok(false);
     }
 
     disk.create_dir(to).await?;
@@ -149,7 +149,8 @@ pub async fn move_aside_files(disk: &Arc<dyn Disk>, dir: &str, to: &str) -> io::
         disk.rename(&join(dir, &name), &join(to, &name)).await?;
     }
     disk.sync_dir(to).await?;
-    disk.sync_dir(dir).await
+    disk.sync_dir(dir).await?;
+    Ok(true)
 }
 
 /// Renames the log in `dir` to a name with `suffix`, and removes it from the checkpoints. Returns
