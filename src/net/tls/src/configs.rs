@@ -260,7 +260,8 @@ fn provider(settings: &TlsSettings) -> Result<CryptoProvider, TlsError> {
             .collect::<Vec<_>>()
             .join(", ");
         return Err(TlsError(format!(
-            "ssl.cipher.suites has none of the supported suites: {names}"
+            "ssl.cipher.suites has none of the supported suites, and those with CBC are not among \
+             them. Remove the setting, or add one that the other side has too: {names}"
         )));
     }
 

@@ -108,7 +108,7 @@ fn sentence(error: &Error) -> String {
         Error::NoCertificatesPresented => {
             "the client showed no certificate, but ssl.client.auth requires one; \
              a client also shows none if its CA is not in the trust store, \
-             or its key is of an unsupported kind (P-521, Ed448, DSA, RSASSA-PSS)"
+             or its key is of an unsupported kind (Ed448, DSA, RSASSA-PSS)"
                 .into()
         }
         Error::AlertReceived(AlertDescription::CertificateRequired) => {
@@ -132,7 +132,7 @@ fn sentence(error: &Error) -> String {
         Error::AlertReceived(AlertDescription::HandshakeFailure) => {
             "the other side refused the TLS handshake: it may need a client certificate \
              or another cipher suite, or have a key of an unsupported kind \
-             (P-521, Ed448, DSA, RSASSA-PSS)"
+             (Ed448, DSA, RSASSA-PSS)"
                 .into()
         }
         error => format!("TLS failed: {error}"),

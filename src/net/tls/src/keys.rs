@@ -8,11 +8,12 @@ use rustls::crypto::ring::sign::any_supported_type;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::sign::{CertifiedKey, SigningKey};
 
-use crate::TlsError;
 use crate::der::{self, BIT_STRING, EXPLICIT, INTEGER, OCTET_STRING, SEQUENCE};
 use crate::own_chain::{OwnChain, is_issued_by};
 use crate::stores::Store;
+use crate::x509::algorithms::KeyKind;
 use crate::x509::certificate::Certificate;
+use crate::{TlsError, curve_p521};
 
 /// The keys of `store` that can be used now, in its order: a store that has grown over the years
 /// may also hold keys that have expired. There is at least one, which is outside its dates only if
@@ -121,7 +122,7 @@ fn certified_key(
             "has a private key that does not belong to its certificate"
         } else {
             "has an unsupported kind of key: use RSA with 2048 to 4096 bits, \
-             ECDSA with P-256 or P-384, or Ed25519"
+             ECDSA with P-256, P-384 or P-521, or Ed25519"
         };
         return Err(predicate.to_owned());
     };
@@ -158,8 +159,11 @@ fn next_issuer<'a>(
 
 /// `key`, if it is the private key of `certificate`.
 fn signer(key: &PrivateKeyDer<'_>, certificate: &Certificate<'_>) -> Option<Arc<dyn SigningKey>> {
-    let signer = match any_supported_type(key) {
+    let signer: Arc<dyn SigningKey> = match any_supported_type(key) {
         Ok(signer) => signer,
+        Err(_) if certificate.key_kind() == KeyKind::P521 => {
+            Arc::new(curve_p521::Key::new(scalar(key)?)?)
+        }
         Err(_) => {
             let completed = with_public_point(key, certificate.public_key())?;
             any_supported_type(&completed).ok()?
@@ -169,9 +173,8 @@ fn signer(key: &PrivateKeyDer<'_>, certificate: &Certificate<'_>) -> Option<Arc<
     belongs.then_some(signer)
 }
 
-/// Java stores an ECDSA key without its public point, which ring needs (RFC 5915). ring checks that
-/// both match.
-fn with_public_point(key: &PrivateKeyDer<'_>, point: &[u8]) -> Option<PrivateKeyDer<'static>> {
+/// The secret number of an ECDSA key.
+fn scalar<'k>(key: &'k PrivateKeyDer<'_>) -> Option<&'k [u8]> {
     // These are the positions of the field `privateKey` in the two structures.
     const PKCS8_PRIVATE_KEY: usize = 2;
     const SEC1_PRIVATE_KEY: usize = 1;
@@ -180,9 +183,14 @@ fn with_public_point(key: &PrivateKeyDer<'_>, point: &[u8]) -> Option<PrivateKey
         PrivateKeyDer::Pkcs8(key) => der::element(key.secret_pkcs8_der(), PKCS8_PRIVATE_KEY)?,
         key => key.secret_der(),
     };
+    der::element(sec1, SEC1_PRIVATE_KEY)
+}
 
+/// Java stores an ECDSA key without its public point, which ring needs (RFC 5915). ring checks that
+/// both match.
+fn with_public_point(key: &PrivateKeyDer<'_>, point: &[u8]) -> Option<PrivateKeyDer<'static>> {
     let version = der::value(INTEGER, &[&[1]]);
-    let scalar = der::value(OCTET_STRING, &[der::element(sec1, SEC1_PRIVATE_KEY)?]);
+    let scalar = der::value(OCTET_STRING, &[scalar(key)?]);
     let point = der::value(BIT_STRING, &[&[0], point]);
     let public = der::value(EXPLICIT + 1, &[&point]);
     let completed = der::value(SEQUENCE, &[&version, &scalar, &public]);

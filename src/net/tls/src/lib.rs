@@ -11,6 +11,7 @@
 mod acceptor;
 mod configs;
 mod connector;
+mod curve_p521;
 mod der;
 mod error;
 mod expiry;

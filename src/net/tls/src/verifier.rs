@@ -98,7 +98,7 @@ impl ServerCertVerifier for OfServers {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.trust.algorithms.supported_schemes()
+        self.trust.schemes()
     }
 }
 
@@ -142,7 +142,7 @@ impl ClientCertVerifier for OfClients {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.trust.algorithms.supported_schemes()
+        self.trust.schemes()
     }
 }
 
@@ -190,7 +190,7 @@ fn tls12_signature(
 ) -> Result<HandshakeSignatureValid, Error> {
     let leaf = Certificate::parse(leaf).map_err(invalid)?;
     let algorithms = trust
-        .algorithms
+        .algorithms(signed.scheme)
         .mapping
         .iter()
         .filter(|(scheme, _)| *scheme == signed.scheme)
@@ -214,7 +214,7 @@ fn tls13_signature(
         message,
         &leaf.public_key_info().into(),
         signed,
-        &trust.algorithms,
+        trust.algorithms(signed.scheme),
     )
 }
 

@@ -264,6 +264,39 @@ fn cas_that_all_sign_each_other_end_the_search() {
     });
 }
 
+#[test]
+fn a_key_on_p_521_signs_handshakes_and_certificates() {
+    const P521: &str = "ec -pkeyopt ec_paramgen_curve:P-521";
+    in_world(async |world| {
+        world.root_with_key("root", P521);
+        world.openssl(
+            &format!("req -nodes -subj /CN=ann -keyout ann.key -out ann.csr -newkey {P521}"),
+            &[],
+        );
+        world.sign("ann", "root", LOCALHOST, "-sha512");
+
+        let as_client = world.client_name("ann", "root.crt").await;
+        assert_eq!(as_client.as_deref(), Ok("CN=ann"));
+
+        let acceptor = world.acceptor("keystore.location=ann.pem").await.unwrap();
+        for version in ["TLSv1.2", "TLSv1.3"] {
+            let settings = format!("truststore.location=root.crt; enabled.protocols={version}");
+            let as_server = world.server_name(&acceptor, &settings, "localhost").await;
+            assert_eq!(as_server.as_deref(), Ok("CN=ann"));
+        }
+
+        // The CA has the same name as before, and another key.
+        world.root_with_key("root", P521);
+        assert!(world.verdict(&["ann"], &["root"]).is_err());
+
+        world.join("mixed.pem", &["root.key", "ann.crt"]);
+        assert_refused(
+            world.acceptor("keystore.location=mixed.pem").await,
+            "does not belong to its certificate",
+        );
+    });
+}
+
 /// Java accepts all of these, but SHA-1 not below its own CAs.
 #[test]
 fn a_signature_is_checked_or_its_algorithm_is_named() {
@@ -294,7 +327,9 @@ fn a_signature_is_checked_or_its_algorithm_is_named() {
                 "RSASSA-PSS with other parameters",
             ),
             ("ca", "-sha512", "unsupported algorithm: ECDSA with SHA-512"),
-            ("p521", "", "not supported: P-521"),
+            ("p521", "-sha256", ACCEPTED),
+            ("p521", "-sha384", ACCEPTED),
+            ("p521", "-sha512", ACCEPTED),
             ("short", "", "not supported: RSA with 1024 bits"),
             ("rsa", "-sha1", ACCEPTED),
         ] {

@@ -136,7 +136,7 @@ fn mistakes_are_found_before_the_first_connection() {
             ("server.pem; enabled.protocols=TLS1.3", "has `TLS1.3`"),
             (
                 "server.pem; cipher.suites=TLS_RSA_WITH_AES_128_CBC_SHA",
-                "TLS_AES_128_GCM_SHA256",
+                "Remove the setting, or add one that the other side has too: TLS_AES_",
             ),
             ("server.pem; principal.mapping.rules=RULE:a", "rule 1"),
         ] {

@@ -13,21 +13,21 @@ pub(crate) const RSA_WITH_SHA512: &str = "1.2.840.113549.1.1.13";
 pub(crate) const RSA_PSS: &str = "1.2.840.113549.1.1.10";
 pub(crate) const ECDSA_WITH_SHA256: &str = "1.2.840.10045.4.3.2";
 pub(crate) const ECDSA_WITH_SHA384: &str = "1.2.840.10045.4.3.3";
+pub(crate) const ECDSA_WITH_SHA512: &str = "1.2.840.10045.4.3.4";
 pub(crate) const ED25519: &str = "1.3.101.112";
 
 /// What messages call the algorithms that are not supported.
-const NAMES: [(&str, &str); 13] = [
+const NAMES: [(&str, &str); 12] = [
     ("1.2.840.10040.4.1", "DSA"),
     ("1.2.840.10040.4.3", "DSA with SHA-1"),
     ("1.2.840.10045.4.1", "ECDSA with SHA-1"),
     ("1.2.840.10045.4.3.1", "ECDSA with SHA-224"),
-    ("1.2.840.10045.4.3.4", "ECDSA with SHA-512"),
+    (ECDSA_WITH_SHA512, "ECDSA with SHA-512"),
     ("1.2.840.113549.1.1.4", "RSA with MD5"),
     ("1.2.840.113549.1.1.14", "RSA with SHA-224"),
     ("1.3.101.113", "Ed448"),
     ("1.3.132.0.10", "secp256k1"),
     ("1.3.132.0.33", "P-224"),
-    ("1.3.132.0.35", "P-521"),
     ("2.16.840.1.101.3.4.3.2", "DSA with SHA-256"),
     (
         RSA_PSS,
@@ -42,6 +42,7 @@ pub(crate) enum KeyKind {
     Rsa,
     P256,
     P384,
+    P521,
     Ed25519,
     /// With its name.
     Unsupported(String),
@@ -66,6 +67,7 @@ impl KeyKind {
         match id.as_str() {
             "1.2.840.10045.3.1.7" => KeyKind::P256,
             "1.3.132.0.34" => KeyKind::P384,
+            "1.3.132.0.35" => KeyKind::P521,
             ED25519 => KeyKind::Ed25519,
             RSA_PSS => KeyKind::Unsupported("RSASSA-PSS".into()),
             other => KeyKind::Unsupported(name(other)),

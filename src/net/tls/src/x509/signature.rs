@@ -1,13 +1,15 @@
 //! Checks the signature of a CA on a certificate.
 
 use ring::signature::{self as algorithms, UnparsedPublicKey, VerificationAlgorithm};
+use rustls::pki_types::SignatureVerificationAlgorithm;
 use x509_parser::signature_algorithm::SignatureAlgorithm;
 use x509_parser::x509::AlgorithmIdentifier;
 
+use crate::curve_p521::Ecdsa;
 use crate::der::dotted;
 use crate::x509::algorithms::{
-    ECDSA_WITH_SHA256, ECDSA_WITH_SHA384, ED25519, KeyKind, RSA_PSS, RSA_WITH_SHA1,
-    RSA_WITH_SHA256, RSA_WITH_SHA384, RSA_WITH_SHA512, name,
+    ECDSA_WITH_SHA256, ECDSA_WITH_SHA384, ECDSA_WITH_SHA512, ED25519, KeyKind, RSA_PSS,
+    RSA_WITH_SHA1, RSA_WITH_SHA256, RSA_WITH_SHA384, RSA_WITH_SHA512, name,
 };
 use crate::x509::certificate::Certificate;
 
@@ -34,9 +36,17 @@ pub(crate) fn verify(
         return Err(SignatureError::Wrong);
     }
 
-    let algorithm = choose(&x509.tbs_certificate.signature, issuer.key_kind())?;
-    UnparsedPublicKey::new(algorithm, issuer.public_key())
-        .verify(x509.tbs_certificate.as_ref(), &x509.signature_value.data)
+    let algorithm = &x509.tbs_certificate.signature;
+    let message = x509.tbs_certificate.as_ref();
+    let signature = &x509.signature_value.data;
+    if issuer.key_kind() == KeyKind::P521 {
+        return choose_for_p521(algorithm)?
+            .verify_signature(issuer.public_key(), message, signature)
+            .map_err(|_| SignatureError::Wrong);
+    }
+
+    UnparsedPublicKey::new(choose(algorithm, issuer.key_kind())?, issuer.public_key())
+        .verify(message, signature)
         .map_err(|_| SignatureError::Wrong)
 }
 
@@ -75,6 +85,15 @@ fn choose(
         Ok(verifier)
     } else {
         Err(SignatureError::Wrong)
+    }
+}
+
+fn choose_for_p521(algorithm: &AlgorithmIdentifier<'_>) -> Result<Ecdsa, SignatureError> {
+    match dotted(&algorithm.algorithm).as_str() {
+        ECDSA_WITH_SHA256 => Ok(Ecdsa::Sha256),
+        ECDSA_WITH_SHA384 => Ok(Ecdsa::Sha384),
+        ECDSA_WITH_SHA512 => Ok(Ecdsa::Sha512),
+        other => Err(SignatureError::UnsupportedAlgorithm(name(other))),
     }
 }
 

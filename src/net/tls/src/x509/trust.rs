@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
+use rustls::SignatureScheme;
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{CertificateDer, UnixTime};
 
-use crate::TlsError;
 use crate::error::InvalidCertificate;
 use crate::x509::algorithms::KeyKind;
 use crate::x509::certificate::{Certificate, Purpose};
@@ -14,6 +14,7 @@ use crate::x509::chain::{Search, Source};
 use crate::x509::name_constraints::{Name, NameConstraints};
 use crate::x509::names::CanonicalName;
 use crate::x509::revocation::RevocationList;
+use crate::{TlsError, curve_p521};
 
 /// The most certificates that the other side may send beside its own.
 const INTERMEDIATES_MAX: usize = 10;
@@ -29,7 +30,7 @@ pub(crate) struct Trust {
     revocations: Vec<RevocationList>,
     source: Source,
     accepts_everything: bool,
-    pub(crate) algorithms: WebPkiSupportedAlgorithms,
+    algorithms: WebPkiSupportedAlgorithms,
 }
 
 /// What is known of a certificate that is trusted.
@@ -97,6 +98,22 @@ impl Trust {
         Trust {
             accepts_everything: true,
             ..Trust::new(Vec::new(), Source::Settings, provider)
+        }
+    }
+
+    /// The schemes with which the other side may sign a handshake, the preferred one first.
+    pub(crate) fn schemes(&self) -> Vec<SignatureScheme> {
+        let mut schemes = self.algorithms.supported_schemes();
+        schemes.push(curve_p521::SCHEME);
+        schemes
+    }
+
+    /// What checks a handshake that is signed with `scheme`.
+    pub(crate) fn algorithms(&self, scheme: SignatureScheme) -> &WebPkiSupportedAlgorithms {
+        if scheme == curve_p521::SCHEME {
+            &curve_p521::ALGORITHMS
+        } else {
+            &self.algorithms
         }
     }
 
