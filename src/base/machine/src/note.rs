@@ -100,6 +100,8 @@ pub enum EventKind {
     Registered,
     /// The controller refused a registration.
     RegistrationRefused,
+    /// The broker was told to stop.
+    ShuttingDown,
     /// The controller decided to fence the broker; the message says why.
     FencingCause,
     /// The broker was fenced.
@@ -119,7 +121,7 @@ pub enum EventKind {
 }
 
 impl EventKind {
-    const NAMES: [(EventKind, &'static str); 18] = [
+    const NAMES: [(EventKind, &'static str); 19] = [
         (EventKind::LeftIsr, "left-isr"),
         (EventKind::LeaderLost, "leader-lost"),
         (EventKind::UncleanElection, "unclean-election"),
@@ -131,6 +133,7 @@ impl EventKind {
         (EventKind::TimedOut, "timed-out"),
         (EventKind::Registered, "registered"),
         (EventKind::RegistrationRefused, "registration-refused"),
+        (EventKind::ShuttingDown, "shutting-down"),
         (EventKind::FencingCause, "fencing-cause"),
         (EventKind::Fenced, "fenced"),
         (EventKind::Unfenced, "unfenced"),

@@ -112,7 +112,7 @@ fn check(observer: Observer, older_than: Duration) -> BoxFuture<'static, Result<
             findings.extend(rules::cleaner::switched_off(id, &settings));
         }
         let facts = ClusterFacts {
-            min_isr: observe::topic::min_isr(observer, &cluster).await,
+            policies: observe::topic::policies(observer, &cluster).await,
             adding: observe::topic::adding(observer, &cluster).await,
             settings,
             registered: brokers.len(),

@@ -89,7 +89,7 @@ impl DecisionEvents {
         } else if change.fenced < 0 {
             self.add_for_broker(id, EventKind::Unfenced, "was unfenced");
         } else if change.in_controlled_shutdown > 0 {
-            self.add_for_broker(id, EventKind::Other, "began a controlled shutdown");
+            self.add_for_broker(id, EventKind::ShuttingDown, "began a controlled shutdown");
             self.reasons.insert(id, "it shut down");
         } else if !change.log_dirs.is_empty() {
             self.reasons.insert(id, "its log directory failed");

@@ -10,10 +10,11 @@ use milena_types::{ErrorCode, Isolation, NodeId, TopicName, TopicPartition};
 use super::broker;
 use super::observer::Observer;
 use crate::rules::cluster::number;
-use crate::rules::topic::{Adding, OutOfService, TopicFacts, Unhealthy};
+use crate::rules::topic::{Adding, OutOfService, Policies, TopicFacts, Unhealthy};
 use crate::viewer::Right;
 
 const MIN_ISR: &str = "min.insync.replicas";
+const CLEANUP_POLICY: &str = "cleanup.policy";
 
 /// The facts about a topic of `cluster`.
 pub(crate) async fn facts(
@@ -22,7 +23,7 @@ pub(crate) async fn facts(
     name: &TopicName,
     info: &TopicInfo,
 ) -> TopicFacts {
-    let min_isr = min_isr(observer, cluster).await.get(name).copied();
+    let min_isr = policies(observer, cluster).await.min_isr.get(name).copied();
     let adding = adding(observer, cluster).await;
     let unhealthy = Unhealthy::of(name, info, min_isr, &adding);
 
@@ -45,22 +46,31 @@ pub(crate) async fn facts(
     }
 }
 
-/// The `min.insync.replicas` of the topics of `cluster`.
-pub(crate) async fn min_isr(observer: &Observer, cluster: &Cluster) -> BTreeMap<TopicName, usize> {
+/// The policies of the topics of `cluster`.
+pub(crate) async fn policies(observer: &Observer, cluster: &Cluster) -> Policies {
     let names: Vec<TopicName> = cluster.topics.keys().cloned().collect();
     let resources = names.iter().map(TopicName::to_string).collect();
     if !observer
         .may_see(MIN_ISR, Right::DescribeTopicConfigs, resources)
         .await
     {
-        return BTreeMap::new();
+        return Policies::default();
     }
-    let call = Box::pin(observer.client.topic_settings(&names, &[MIN_ISR]));
+    let call = Box::pin(
+        observer
+            .client
+            .topic_settings(&names, &[MIN_ISR, CLEANUP_POLICY]),
+    );
 
-    let mut found = BTreeMap::new();
+    let mut found = Policies::default();
     for (name, settings) in observer.attempt(MIN_ISR, call).await.unwrap_or_default() {
+        let cleanup = settings.iter().find(|found| found.name == CLEANUP_POLICY);
+        let cleanup = cleanup.and_then(|setting| setting.value.as_deref());
+        if cleanup.is_some_and(|policy| policy.contains("compact")) {
+            found.compacted.insert(name.clone());
+        }
         if let Some(min_isr) = number(&settings, MIN_ISR) {
-            found.insert(name, min_isr);
+            found.min_isr.insert(name, min_isr);
         }
     }
     found

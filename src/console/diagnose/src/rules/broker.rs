@@ -12,7 +12,7 @@ use super::{cleaner, disk, tiering};
 use crate::finding::Finding;
 use crate::text::span;
 
-/// A broker is unstable if it was recently fenced so often. A restart fences it once.
+/// A broker is unstable if it was recently fenced so often, without having been told to stop.
 const UNSTABLE_FENCINGS: u64 = 3;
 /// A disk is full if less is free.
 const FREE_BYTES_MIN: u64 = 1 << 20;
@@ -144,7 +144,16 @@ fn sidelined(facts: &BrokerFacts) -> Option<Finding> {
 }
 
 fn unstable(facts: &BrokerFacts, now: Timestamp) -> Option<Finding> {
-    let fencings = recent(&facts.history, EventKind::Fenced, now);
+    let mut fencings = Vec::new();
+    for life in facts
+        .history
+        .split(|event| event.kind == EventKind::Unfenced)
+    {
+        if last(life, EventKind::ShuttingDown).is_none() {
+            fencings.extend(recent(life, EventKind::Fenced, now));
+        }
+    }
+
     let times = occurrences(&fencings);
     if times < UNSTABLE_FENCINGS {
         return None;

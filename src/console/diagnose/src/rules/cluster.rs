@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use milena_client::{Cluster, ConfigSetting, HostPort};
 use milena_types::internal_topics::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
-use milena_types::{NodeId, Timestamp, TopicName};
+use milena_types::{NodeId, Timestamp};
 use milena_wire::messages::describe_quorum_response::PartitionData as Quorum;
 
 use super::events::age;
-use super::topic::{Adding, Unhealthy, see_topic};
+use super::topic::{Adding, Policies, Unhealthy, see_topic};
 use crate::finding::Finding;
 use crate::text::{count, list, numbered};
 
@@ -24,8 +24,7 @@ pub(crate) struct ClusterFacts {
     pub(crate) cluster: Cluster,
     /// The number of brokers, with the fenced ones: those get replicas of new topics, too.
     pub(crate) registered: usize,
-    /// The `min.insync.replicas` of the topics, as far as they are known.
-    pub(crate) min_isr: BTreeMap<TopicName, usize>,
+    pub(crate) policies: Policies,
     pub(crate) adding: Adding,
     /// The settings of one broker; empty if they are not known.
     pub(crate) settings: Vec<ConfigSetting>,
@@ -143,7 +142,8 @@ fn partitions(facts: &ClusterFacts) -> Vec<Finding> {
     let mut under_replicated = Vec::new();
     let mut missing: BTreeSet<NodeId> = BTreeSet::new();
     for (name, info) in &facts.cluster.topics {
-        let unhealthy = Unhealthy::of(name, info, facts.min_isr.get(name).copied(), &facts.adding);
+        let min_isr = facts.policies.min_isr.get(name).copied();
+        let unhealthy = Unhealthy::of(name, info, min_isr, &facts.adding);
         if !unhealthy.leaderless.is_empty() {
             leaderless.push(name);
         }
@@ -170,10 +170,19 @@ fn partitions(facts: &ClusterFacts) -> Vec<Finding> {
             .push(Finding::error("below-min-isr", what, see_topic(first)).about("topic", first));
     }
     if let Some(first) = under_replicated.first() {
-        let what = format!(
+        let mut what = format!(
             "partitions of {} are under-replicated",
             list(&under_replicated)
         );
+        let mut compacted = under_replicated.clone();
+        compacted.retain(|name| facts.policies.compacted.contains(*name));
+        if !compacted.is_empty() {
+            what = format!(
+                "{what}; meanwhile compaction removes no tombstone from those of {}",
+                list(&compacted)
+            );
+        }
+
         let cause = format!(
             "the replicas of {} are out of sync",
             numbered("broker", missing)
@@ -206,7 +215,13 @@ fn replication_factors(facts: &ClusterFacts) -> Vec<Finding> {
         };
         if factor < wanted.min(brokers) {
             too_few.push(format!("{name} ({factor})"));
-        } else if factor > 1 && facts.min_isr.get(name).is_some_and(|min| *min >= factor) {
+        } else if factor > 1
+            && facts
+                .policies
+                .min_isr
+                .get(name)
+                .is_some_and(|min| *min >= factor)
+        {
             need_all.push(name);
         }
     }

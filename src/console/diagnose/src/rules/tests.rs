@@ -18,7 +18,7 @@ use super::connect::{self, Connectors};
 use super::group::{self, Behind, GroupFacts, StreamsTopics};
 use super::node::{self, ClockReading, NodeFacts};
 use super::queue;
-use super::topic::{self, Adding, TopicFacts, Unhealthy};
+use super::topic::{self, Adding, Policies, TopicFacts, Unhealthy};
 use crate::{Finding, OLDER_THAN};
 
 const NOW: Timestamp = Timestamp(1_000_000_000);
@@ -144,6 +144,30 @@ fn a_restart_is_no_finding_but_three_recent_ones_are() {
 
     assert!(found(&[900, 20, 10]).is_empty());
     assert_eq!(found(&[30, 20, 10]), ["unstable"]);
+}
+
+#[test]
+fn orderly_restarts_are_no_finding() {
+    let found = |stops: [EventKind; 3]| {
+        let mut history = Vec::new();
+        for stop in stops {
+            for kind in [stop, EventKind::Fenced, EventKind::Unfenced] {
+                history.push(event(10, kind, None, ""));
+            }
+        }
+        let facts = BrokerFacts {
+            id: NodeId(1),
+            address: address("kafka-1"),
+            contact: Contact::Reached,
+            history,
+            log_dirs: Vec::new(),
+            node: NodeFacts::default(),
+        };
+        codes(&broker::findings(&facts, NOW))
+    };
+
+    assert!(found([EventKind::ShuttingDown; 3]).is_empty());
+    assert_eq!(found([EventKind::FencingCause; 3]), ["unstable"]);
 }
 
 #[test]
@@ -442,7 +466,7 @@ fn loopback_addresses_are_a_finding_only_among_others() {
                 ..Cluster::default()
             },
             registered: 2,
-            min_isr: BTreeMap::new(),
+            policies: Policies::default(),
             adding: Adding::default(),
             settings: Vec::new(),
         };

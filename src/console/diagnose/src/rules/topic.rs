@@ -25,6 +25,13 @@ pub(crate) struct Unhealthy {
 #[derive(Default)]
 pub(crate) struct Adding(BTreeMap<TopicPartition, Vec<NodeId>>);
 
+/// The settings of topics that decide what a missing replica means, as far as they are known.
+#[derive(Default)]
+pub(crate) struct Policies {
+    pub(crate) min_isr: BTreeMap<TopicName, usize>,
+    pub(crate) compacted: BTreeSet<TopicName>,
+}
+
 /// What is known about a topic.
 pub(crate) struct TopicFacts {
     pub(crate) name: TopicName,

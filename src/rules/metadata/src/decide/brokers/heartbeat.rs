@@ -330,6 +330,12 @@ fn change_state(
                 ));
                 records.push(fence(broker));
 
+                // A broker that leads nothing needs no controlled shutdown, so no record tells of it.
+                if next == ControlState::ShutdownNow && !broker.in_controlled_shutdown {
+                    let line = format!("broker {} stops, and leads nothing", broker.id);
+                    decision.record(broker.id, EventKind::ShuttingDown, line);
+                }
+
                 let wish = match next {
                     ControlState::ShutdownNow => "it shuts down",
                     _ => "it cannot serve",
