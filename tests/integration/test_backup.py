@@ -2,13 +2,16 @@
 
 import json
 import subprocess
+import time
+from contextlib import closing
 
 import pytest
 from harness import programs
 from harness.cluster import Cluster
-from harness.lab import Lab, free_port, run
+from harness.lab import Lab, Process, free_port, run
+from harness.link import Link, errors, request
 from harness.secured import SecuredCluster
-from harness.waiting import until
+from harness.waiting import PATIENCE_SECONDS, until
 from harness.web import send
 
 ACLS = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS"}
@@ -209,3 +212,32 @@ def until_age_falls(port: int, metric: str = AGE) -> None:
         return ages[-1] < ages[-2]
 
     until("the age falls", has_fallen)
+
+
+def test_checkpoints_go_on_beside_topics_that_come_and_go(lab: Lab) -> None:
+    cluster = Cluster(lab)
+    cluster.milena("produce", "orders", stdin="a\n")
+    link = lab.enter_context(closing(Link(int(cluster.bootstrap.rpartition(":")[2]))))
+
+    # With so many groups, a topic changes during each attempt at a checkpoint.
+    offsets = [{"Name": "orders", "Partitions": [{"PartitionIndex": 0, "CommittedOffset": 1}]}]
+    cluster.milena("consume", "orders", "--group=readers", "--from=beginning", "--count=1")
+    for group in range(3000):
+        until("it commits", lambda: not errors(link.exchange(request("OffsetCommit", 7, GroupId=f"g{group}", Topics=offsets))))  # noqa: B023
+
+    store = lab.folder / "backup"
+    Process(lab, "backup", [programs.milena(), "backup", "run", "--to", store, "--interval=1s", "-b", cluster.bootstrap])
+
+    def checkpoints() -> int:
+        return len(list(store.glob("series/*/checkpoints/*/*")))
+
+    wanted = until("the first checkpoint is there", checkpoints) + 6
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while checkpoints() < wanted:
+        assert time.monotonic() < deadline
+        name = f"test-{time.monotonic_ns()}"
+        assert not errors(link.exchange(request("CreateTopics", Topics=[{"Name": name, "NumPartitions": 1, "ReplicationFactor": 1}])))
+        time.sleep(0.01)
+        assert not errors(link.exchange(request("DeleteTopics", 5, TopicNames=[name], TimeoutMs=10_000)))
+
+    run([programs.milena(), "backup", "verify", "--from", store])

@@ -7,6 +7,10 @@
 //!
 //! Another Kafka cannot hold. There the groups are read first, and the ends once the commits of that
 //! moment are complete. A program then repeats work after a restore, but skips none.
+//!
+//! A cut fails if a topic is created or deleted meanwhile, and a test suite does that all the time.
+//! So the next attempts keep to the topics that existed after the failure. They may leave out a
+//! younger topic if it is empty or gone, since no transaction or offset of the cut refers to it then.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -24,7 +28,7 @@ use milena_types::{ErrorCode, Instant, NodeId, TopicName, TopicPartition};
 
 use super::commits::{Commits, does_not_complete};
 use super::job::{Patterns, TURNS, Turn};
-use super::layout::{Layout, Offsets};
+use super::layout::{Layout, Offsets, Topic};
 use super::{groups, hold, ownership};
 use crate::error::{Error, Result, unavailable};
 use crate::format::{Part, State, TopicSettings};
@@ -38,6 +42,9 @@ const HOLD_RETRY_DELAY: Duration = Duration::from_secs(3_600);
 
 /// After so long, checkpoints go on without a topic that cannot be read. It is tried again as often.
 pub(super) const TOPIC_PATIENCE: Duration = Duration::from_secs(30);
+
+/// After so long, a topic that could not be asked has its logs, or has left the listings.
+const SETTLING_TIME: Duration = Duration::from_millis(100);
 
 const NEVER_SAVED: &str = "delegation tokens, mirrors, and the settings of single brokers";
 
@@ -63,11 +70,21 @@ pub(super) struct Cutter<'a> {
     /// The brokers are not asked to hold before this time. `None`: never.
     pub next_hold: Option<Instant>,
     pub commits: Commits,
+    /// Whether the last attempt has failed.
+    pub has_failed: bool,
+    /// Since when each cut has been outrun by a new topic with records.
+    pub outrun_since: Option<Instant>,
 }
 
 impl Cutter<'_> {
     pub fn cut(&mut self) -> BoxFuture<'_, Result<CheckpointTarget>> {
         Box::pin(async move {
+            if !std::mem::replace(&mut self.has_failed, true) {
+                self.patterns.elders = None;
+            } else if self.patterns.elders.is_none() {
+                self.patterns.elders = Some(Layout::list(self.client).await?);
+            }
+
             let client = self.client;
             let clock = &client.runtime().clock;
             let began_ms = clock.wall().get();
@@ -82,14 +99,17 @@ impl Cutter<'_> {
             let (withheld, hidden_settings) =
                 Box::pin(read_parts(client, layout.brokers[0], &mut state)).await?;
             state.metadata_offset = ownership::metadata_offset(client).await?;
-            layout
-                .confirm(client, &self.patterns, &layout.brokers)
-                .await?;
+            Box::pin(self.confirm(&layout, &mut state)).await?;
+            self.has_failed = false;
 
             state.cluster_id.clone_from(&layout.cluster_id);
             state.schema_topics = Some(layout.of_turn(Turn::Schemas));
             for name in &layout.others {
-                if self.patterns.restoring.contains(name.as_str()) {
+                if layout.young.contains_key(name) {
+                    state
+                        .left_out
+                        .push(format!("topic {name}, which was created a moment ago"));
+                } else if self.patterns.restoring.contains(name.as_str()) {
                     state.restoring.insert(name.to_string());
                     state
                         .left_out
@@ -114,6 +134,51 @@ impl Cutter<'_> {
                 ended_ms: clock.wall().get(),
             })
         })
+    }
+
+    /// Fails unless the brokers still tell `layout`, and no younger topic has records. If every cut
+    /// meets such a topic, checkpoints go on without it in the end, as without one that is stuck.
+    async fn confirm(&mut self, layout: &Layout, state: &mut State) -> Result<()> {
+        let client = self.client;
+        let mut filled = Vec::new();
+        for (name, topic) in layout
+            .confirm(client, &self.patterns, &layout.brokers)
+            .await?
+        {
+            if !is_empty(client, topic.as_ref()).await {
+                filled.push(name);
+            }
+        }
+
+        if !filled.is_empty() {
+            client.runtime().sleep(SETTLING_TIME).await;
+            let young = layout
+                .confirm(client, &self.patterns, &layout.brokers)
+                .await?;
+            for name in std::mem::take(&mut filled) {
+                if let Some(topic) = young.get(&name)
+                    && !is_empty(client, topic.as_ref()).await
+                {
+                    filled.push(name);
+                }
+            }
+        }
+
+        let Some(first) = filled.first() else {
+            self.outrun_since = None;
+            return Ok(());
+        };
+        let now = client.runtime().clock.now();
+        if now.since(*self.outrun_since.get_or_insert(now)) < TOPIC_PATIENCE {
+            self.patterns.elders = None;
+            return unavailable(format!("topic {first} has just appeared"));
+        }
+
+        for name in filled {
+            let reason = format!("topic {name} was created and written during the checkpoint");
+            note_stuck(state, name.as_str(), reason);
+        }
+        Ok(())
     }
 
     /// Leaves out the topics that a restore is filling. A login that may not ask finds them unreadable.
@@ -239,21 +304,34 @@ pub(super) fn note_stuck(state: &mut State, topic: &str, reason: String) {
     state.has_whole_transactions = false;
 }
 
+/// Whether `topic` is known never to have had a record.
+async fn is_empty(client: &Client, topic: Option<&Topic>) -> bool {
+    let Some(topic) = topic else {
+        return false;
+    };
+    let ends = offsets_of(client, vec![topic], LATEST).await;
+    ends.is_ok_and(|ends| ends.values().all(|end| *end == 0))
+}
+
 async fn offsets(
     client: &Client,
     layout: &Layout,
     turns: &[Turn],
     timestamp: i64,
 ) -> Result<Offsets> {
+    let mut topics = Vec::from_iter(layout.topics.values());
+    topics.retain(|topic| topic.turn.is_some_and(|turn| turns.contains(&turn)));
+    offsets_of(client, topics, timestamp).await
+}
+
+async fn offsets_of(client: &Client, topics: Vec<&Topic>, timestamp: i64) -> Result<Offsets> {
     let mut by_leader = BTreeMap::<NodeId, Vec<(&TopicPartition, &Route)>>::new();
-    for topic in layout.topics.values() {
-        if topic.turn.is_some_and(|turn| turns.contains(&turn)) {
-            for led in &topic.partitions {
-                by_leader
-                    .entry(led.leader)
-                    .or_default()
-                    .push((&led.name, &led.route));
-            }
+    for topic in topics {
+        for led in &topic.partitions {
+            by_leader
+                .entry(led.leader)
+                .or_default()
+                .push((&led.name, &led.route));
         }
     }
 

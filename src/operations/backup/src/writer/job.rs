@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use milena_mirror_rules::{Options, Selection};
 use milena_types::internal_topics::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
+use milena_types::{TopicId, TopicName};
 
 use crate::format::Part;
 
@@ -70,6 +71,8 @@ pub(super) struct Patterns {
     pub stuck: BTreeMap<String, String>,
     /// The topics that are left out while a restore fills them.
     pub restoring: BTreeSet<String>,
+    /// After a cut has failed: the topics of that time. Younger ones wait for the next checkpoint.
+    pub elders: Option<BTreeMap<TopicName, TopicId>>,
     saved: Selection,
     offsets: Selection,
     schemas: Selection,
@@ -92,6 +95,7 @@ impl Job {
         Ok(Patterns {
             stuck: BTreeMap::new(),
             restoring: BTreeSet::new(),
+            elders: None,
             saved: compile(&self.topics)?,
             offsets: compile(&self.offset_topics)?,
             schemas: compile(&self.schema_topics)?,
@@ -118,6 +122,13 @@ impl Patterns {
         COORDINATOR_TOPICS
             .into_iter()
             .find_map(|topic| self.stuck.get(topic))
+    }
+
+    /// Whether the topic was created after the [`Patterns::elders`] were listed.
+    pub fn is_young(&self, topic: &TopicName, id: TopicId) -> bool {
+        self.elders
+            .as_ref()
+            .is_some_and(|elders| elders.get(topic) != Some(&id))
     }
 
     /// Whether the user wants the topic saved.

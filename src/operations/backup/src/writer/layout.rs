@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
-use milena_client::{Client, Cluster};
+use milena_client::{Client, Cluster, TopicInfo};
 use milena_mirror_requests::backups;
 use milena_mirror_requests::source::Route;
 use milena_tiering::METADATA_TOPIC;
@@ -22,6 +22,9 @@ const BROKERS_AT_ONCE: usize = 3;
 /// An offset in each saved partition.
 pub(super) type Offsets = BTreeMap<TopicPartition, i64>;
 
+/// See [`Layout::young`].
+pub(super) type Young = BTreeMap<TopicName, Option<Topic>>;
+
 pub(super) struct Layout {
     pub cluster_id: String,
     pub brokers: Vec<NodeId>,
@@ -29,6 +32,8 @@ pub(super) struct Layout {
     pub topics: BTreeMap<TopicName, Topic>,
     /// The users' topics that are not saved.
     pub others: BTreeSet<TopicName>,
+    /// Those of them that are only too young, with their partitions if they have leaders yet.
+    pub young: Young,
 }
 
 #[derive(PartialEq, Eq)]
@@ -65,13 +70,14 @@ impl Layout {
         Ok(layout)
     }
 
-    /// Fails unless `brokers` tell this layout now.
+    /// Fails unless `brokers` tell this layout now. Returns the young topics that any of them knows.
     pub async fn confirm(
         &self,
         client: &Client,
         patterns: &Patterns,
         brokers: &[NodeId],
-    ) -> Result<()> {
+    ) -> Result<Young> {
+        let mut young = Young::new();
         for brokers in brokers.chunks(BROKERS_AT_ONCE) {
             let questions = brokers
                 .iter()
@@ -86,9 +92,20 @@ impl Layout {
                         "topics or leaders are changing, as broker {broker} shows"
                     ));
                 }
+                young.extend(told.young);
             }
         }
-        Ok(())
+        Ok(young)
+    }
+
+    /// The topics that any broker knows.
+    pub async fn list(client: &Client) -> Result<BTreeMap<TopicName, TopicId>> {
+        let mut known = BTreeMap::new();
+        for broker in client.describe_cluster().await?.brokers.into_keys() {
+            let topics = client.list_topics_at(broker).await?.topics;
+            known.extend(topics.into_iter().map(|(name, info)| (name, info.id)));
+        }
+        Ok(known)
     }
 
     /// The topics whose records are saved.
@@ -120,7 +137,9 @@ impl Layout {
     fn of(cluster: Cluster, patterns: &Patterns) -> Result<Layout> {
         let mut topics = BTreeMap::new();
         let mut others = BTreeSet::new();
-        for (name, info) in cluster.topics {
+        let mut young = Young::new();
+        for (name, info) in &cluster.topics {
+            let name = name.clone();
             let turn = patterns.turn_of(name.as_str()).map_err(Error::Refused)?;
             if turn.is_none() && ![CONSUMER_OFFSETS, TRANSACTION_STATE].contains(&name.as_str()) {
                 if !info.is_internal && ![METADATA_TOPIC, backups::TOPIC].contains(&name.as_str()) {
@@ -129,47 +148,13 @@ impl Layout {
                 continue;
             }
 
-            let mut partitions = Vec::new();
-            for (expected, (index, partition)) in (0..).zip(&info.partitions) {
-                let name = TopicPartition {
-                    topic: name.clone(),
-                    partition: *index,
-                };
-                if index.get() != expected {
-                    return unavailable(format!("the partition before {name} is not listed"));
-                }
-                let Some(address) = cluster.brokers.get(&partition.leader) else {
-                    // A stuck topic gets here only if it is one of coordinators.
-                    if patterns.stuck.contains_key(name.topic.as_str()) {
-                        continue;
-                    }
-                    return Err(unreadable(&name, "it has no leader"));
-                };
-                let route = Route {
-                    address: address.clone(),
-                    epoch: partition.leader_epoch,
-                    topic_id: info.id,
-                };
-                partitions.push(SourcePartition {
-                    name,
-                    leader: partition.leader,
-                    route,
-                });
+            let topic = Topic::of(&name, info, turn, &cluster, patterns);
+            if turn.is_some() && patterns.is_young(&name, info.id) {
+                others.insert(name.clone());
+                young.insert(name, topic.ok());
+            } else {
+                topics.insert(name, topic?);
             }
-
-            // A partition that is moving has more replicas.
-            let fewest = info
-                .partitions
-                .values()
-                .map(|partition| partition.replicas.len())
-                .min();
-            let topic = Topic {
-                id: info.id,
-                turn,
-                replication_factor: fewest.unwrap_or(1) as i16,
-                partitions,
-            };
-            topics.insert(name, topic);
         }
 
         Ok(Layout {
@@ -177,6 +162,58 @@ impl Layout {
             brokers: cluster.brokers.into_keys().collect(),
             topics,
             others,
+            young,
+        })
+    }
+}
+
+impl Topic {
+    fn of(
+        name: &TopicName,
+        info: &TopicInfo,
+        turn: Option<Turn>,
+        cluster: &Cluster,
+        patterns: &Patterns,
+    ) -> Result<Topic> {
+        let mut partitions = Vec::new();
+        for (expected, (index, partition)) in (0..).zip(&info.partitions) {
+            let name = TopicPartition {
+                topic: name.clone(),
+                partition: *index,
+            };
+            if index.get() != expected {
+                return unavailable(format!("the partition before {name} is not listed"));
+            }
+            let Some(address) = cluster.brokers.get(&partition.leader) else {
+                // A stuck topic gets here only if it is one of coordinators.
+                if patterns.stuck.contains_key(name.topic.as_str()) {
+                    continue;
+                }
+                return Err(unreadable(&name, "it has no leader"));
+            };
+            let route = Route {
+                address: address.clone(),
+                epoch: partition.leader_epoch,
+                topic_id: info.id,
+            };
+            partitions.push(SourcePartition {
+                name,
+                leader: partition.leader,
+                route,
+            });
+        }
+
+        // A partition that is moving has more replicas.
+        let fewest = info
+            .partitions
+            .values()
+            .map(|partition| partition.replicas.len())
+            .min();
+        Ok(Topic {
+            id: info.id,
+            turn,
+            replication_factor: fewest.unwrap_or(1) as i16,
+            partitions,
         })
     }
 }

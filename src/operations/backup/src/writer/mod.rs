@@ -114,6 +114,8 @@ pub fn run<'a>(
             patterns: job.patterns().map_err(Error::Refused)?,
             next_hold: job.holds_commits.then_some(now),
             commits: Commits::default(),
+            has_failed: false,
+            outrun_since: None,
         };
         let mut writer = Writer {
             client,
