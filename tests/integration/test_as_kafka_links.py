@@ -136,6 +136,32 @@ def test_a_long_network_fault_costs_no_record_that_only_the_leader_has() -> None
             until_equal("the committed records", lambda: cluster.milena("consume", "t", "--from", "beginning", "--exit", "--json").count("alone"), 2)
 
 
+def test_a_leader_keeps_the_lone_records_of_its_predecessor() -> None:
+    port = free_port()
+    behind_relay = {"advertised.listeners": f"PLAINTEXT://127.0.0.1:{port}"}
+    with Brokers(programs.milena(), nodes=3, settings=lambda node: behind_relay if node == 2 else {}) as cluster:
+        with relay(port, cluster.ports[2]), closing((first := Node(cluster)).link):
+            cluster.until_listed(1, 2, 3)
+            cluster.create([1, 2, 3], min_isr=1)
+            cluster.write(range(1))
+            assert not cluster.reassign([2, 3, 1])
+
+            # Broker 3 gets only what its open fetches have asked for.
+            cluster.processes[3].freeze()
+            for _ in range(5):
+                assert not first.produce("t", batch("alone"), acks=1)
+                time.sleep(4 * POLL_SECONDS)
+
+        assert not errors(cluster.ask("ElectLeaders", TopicPartitions=[{"Topic": "t", "Partitions": [0]}]))
+        until_equal("the leader", lambda: cluster.partition()["LeaderId"], 2)
+        cluster.processes[3].process.send_signal(signal.SIGCONT)
+
+        until("it stays, or hands over", lambda: STAYS in cluster.log(2) or cluster.partition()["LeaderId"] != 2)
+        with relay(port, cluster.ports[2]):
+            cluster.until_in_sync(1, 2, 3)
+            until_equal("the committed records", lambda: cluster.milena("consume", "t", "--from", "beginning", "--exit", "--json").count("alone"), 5)
+
+
 def test_a_move_keeps_set_aside_files_that_a_crash_has_left_inside_the_log() -> None:
     with Brokers(programs.milena(), nodes=3) as cluster:
         cluster.until_listed(1, 2, 3)

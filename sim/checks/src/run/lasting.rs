@@ -15,6 +15,7 @@ use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 
 use super::transactions::finish_transaction;
 use super::wait::{POLL_INTERVAL, in_time, last_client};
+use crate::cluster::log_files::whole_log;
 use crate::fault::process::sickness;
 use crate::oracle::direct::SICK_MINORITY;
 use crate::oracle::progress::core::must_take_records;
@@ -134,29 +135,40 @@ pub(super) async fn must_serve(
     })
 }
 
-/// Whether the leader of `tp` reaches no follower, and has uncommitted records in a topic whose
-/// producers do not wait for followers. It must then stay, as Kafka's would. A sick disk is no such
-/// reason: followers still get what that leader has acknowledged.
+/// Whether the leader of `tp` reaches no follower, and its log has an uncommitted record whose producer
+/// may not have waited for them. It must then stay, as Kafka's would. A sick disk is no such reason:
+/// followers still get what that leader has acknowledged.
 fn keeps_lone_records(context: &RunContext, plan: &Plan, tp: PlanPartition) -> bool {
-    let is_lone = |mode| matches!(mode, Mode::Leader | Mode::NoAcks);
-    let mut producers = plan.producers.iter();
-    let has_lone_writer = producers.any(|writer| writer.topic == tp.topic && is_lone(writer.mode));
-
     let Some(leader) = context.cluster.leading_member(tp) else {
         return false;
     };
     let is_of_leader = |fault: &Fault| i32::from(fault.node()) + 1 == leader.node_id().get();
     let mut faults = plan.faults.iter();
-    let is_cut_off = faults.any(|fault| sickness::stops_replication(fault) && is_of_leader(fault));
-    let has_uncommitted = leader.broker().is_some_and(|broker| {
+    if !faults.any(|fault| sickness::stops_replication(fault) && is_of_leader(fault)) {
+        return false;
+    }
+
+    let standing = leader.broker().and_then(|broker| {
         let snapshot = broker.snapshot_now();
-        let found = snapshot.by_name(&tp.topic_name(), tp.index().get());
-        found.is_ok_and(|(partition, _)| {
-            let standing = partition.standing();
-            standing.high_watermark.offset() < standing.log_end.offset()
-        })
+        let (partition, _) = snapshot.by_name(&tp.topic_name(), tp.index().get()).ok()?;
+        Some(partition.standing())
     });
-    has_lone_writer && is_cut_off && has_uncommitted
+    let Some(standing) = standing else {
+        return false;
+    };
+
+    let is_lone = |sender: &u16| {
+        let producer = plan.producers.get(usize::from(*sender));
+        producer.is_some_and(|producer| matches!(producer.mode, Mode::Leader | Mode::NoAcks))
+    };
+    let has_restarted = leader.node.incarnation() > 1;
+    whole_log(&leader, tp).iter().any(|batch| {
+        // Of an inherited batch, a follower has seen only whether it is idempotent, and a start nothing.
+        let is_inherited = batch.leader_epoch < standing.leader_epoch;
+        let is_in_doubt = is_inherited && (batch.producer_id.get() < 0 || has_restarted);
+        batch.next > standing.high_watermark.offset()
+            && (is_in_doubt || batch.senders.iter().any(is_lone))
+    })
 }
 
 /// Requires that coordinators work if all their partitions must. `served` has the partitions of

@@ -4,21 +4,45 @@
 
 use std::sync::Arc;
 
+use milena_batch::BatchHeader;
 use milena_log::Log;
 use milena_probe::sometimes;
 use milena_replica::{AckWait, Acknowledgement, Acks, Event, Replica};
 use milena_runtime::sync::OwnedMutexGuard;
 use milena_runtime::{BoxFuture, Lane, select};
+use milena_types::internal_topics::is_internal;
 use milena_types::{ErrorCode, LeaderEpoch, Offset};
 
 use crate::partition::Partition;
 use crate::partition::refused::Refused;
 
 impl Partition {
-    /// The end of the records that may have been acknowledged without the followers.
+    /// The end of the records that this leader may have acknowledged without the followers.
     pub(crate) fn lone_end(&self) -> Offset {
         self.state
             .with_now(|state| state.lone_end.min(state.replica.own_end().offset()))
+    }
+
+    /// Whether any successor would have the records below `end`, and those that this leader has
+    /// inherited. A replica that never got to lead has promised nothing: its peers could have been
+    /// elected as well.
+    pub(crate) fn has_passed_on(&self, end: Offset) -> bool {
+        self.state.with_now(|state| {
+            let Some(leadership) = state.replica.leadership() else {
+                return true;
+            };
+
+            // Coordinators answer only for committed records.
+            let mut end = end;
+            if !is_internal(self.name.topic.as_str()) {
+                end = end.max(state.inherited_end);
+            }
+
+            // The own disk may hang with the last inherited records, which then never get committed.
+            let followers = leadership.isr.len() - 1;
+            state.replica.high_watermark().offset() >= end
+                || (followers > 0 && state.replica.in_sync_at(end).len() == followers)
+        })
     }
 
     /// The answer of `replica` to a produce. During a handover, it waits until its records are
@@ -96,4 +120,16 @@ impl Partition {
         };
         self.deposed.until(is_deposed).await;
     }
+}
+
+/// The end of the last batch in `records` whose producer may not have waited for followers.
+pub(crate) fn lone_end_in(mut records: &[u8]) -> Offset {
+    let mut end = Offset::ZERO;
+    while let Ok(header) = BatchHeader::parse(records) {
+        if header.producer_id.get() < 0 {
+            end = header.next_offset();
+        }
+        records = records.get(header.total_len()..).unwrap_or_default();
+    }
+    end
 }

@@ -10,7 +10,7 @@ pub(crate) mod condition;
 pub(crate) mod copying;
 pub(crate) mod counters;
 pub(crate) mod deletion;
-mod deposition;
+pub(crate) mod deposition;
 pub(crate) mod fetcher_link;
 mod first_sequence;
 pub(crate) mod flush;
@@ -166,6 +166,9 @@ pub(crate) struct State {
     deposed_in: Option<LeaderEpoch>,
     /// The end of the last append of a client that does not wait for the followers.
     lone_end: Offset,
+    /// The same for what an earlier leader or process may have taken. Only an idempotent producer
+    /// surely has `acks=all`, and the opening of a log does not show even that.
+    pub(crate) inherited_end: Offset,
     /// The replicas outside the ISR that have all committed records (KIP-966).
     pub(crate) elr: Vec<NodeId>,
     /// The first invariant that the core or the log has broken.
@@ -307,6 +310,7 @@ impl Partition {
             source_start: Offset::ZERO,
             deposed_in: None,
             lone_end: Offset::ZERO,
+            inherited_end: log.log_end_offset().offset(),
             elr: Vec::new(),
             violation: log.violation().cloned(),
             has_resigned: false,
@@ -457,6 +461,7 @@ impl Partition {
         milena_probe::tell!(self, &event);
         if let Event::Truncated { log_end } = &event {
             state.lone_end = state.lone_end.min(log_end.offset());
+            state.inherited_end = state.inherited_end.min(log_end.offset());
         }
 
         let is_append = matches!(event, Event::Appended { .. });

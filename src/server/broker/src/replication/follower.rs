@@ -20,6 +20,7 @@ use milena_types::{HighWatermark, LeaderEpoch, LogEndOffset, Offset};
 
 use crate::partition::Partition;
 use crate::partition::batch_chunks::chunks;
+use crate::partition::deposition::lone_end_in;
 use crate::partition::traffic::Count;
 
 /// The position of a follower, as it is sent to the leader.
@@ -561,6 +562,7 @@ impl Partition {
             self.traffic.add(Count::ReplicationBytesIn, received as u64);
         }
 
+        let lone_end = lone_end_in(&response.records);
         let is_full = !response.records.is_empty() && self.is_read_only();
         let appended = if is_full {
             // the remaining space is needed for other files; leaders reject records then, too
@@ -591,6 +593,8 @@ impl Partition {
                 if received > 0 {
                     state.show(log);
                 }
+                state.inherited_end = state.inherited_end.max(lone_end.min(log_end.offset()));
+
                 let before = state.completeness;
                 let reaches_leader = response.high_watermark <= log_end.offset();
                 state.completeness.appended(reaches_leader);

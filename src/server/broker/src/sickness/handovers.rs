@@ -1,7 +1,7 @@
 //! A sick leader's part in a handover, which must cost no acknowledged record.
 //!
 //! 1. The controller asks for a partition. The leader serves on until the followers have the records
-//!    that it has acknowledged alone so far. Behind a broken link they never do.
+//!    that it has inherited, or acknowledged alone so far. Behind a broken link they never do.
 //! 2. It *holds* the partition: a produce with `acks=1` waits for the followers too.
 //! 3. Once the followers also have what it has acknowledged in between, it says that it is ready.
 //!    From then on it may be replaced at any time, so only the controller can end the hold.
@@ -99,11 +99,9 @@ impl Handovers {
         snapshot: &Snapshot,
         now: Instant,
     ) {
-        let is_committed = |end: Offset| {
-            online(snapshot, id).is_none_or(|own| own.standing().high_watermark.offset() >= end)
-        };
+        let is_passed_on = |end| online(snapshot, id).is_none_or(|own| own.has_passed_on(end));
 
-        if attempt.held_since.is_none() && is_committed(attempt.awaited) {
+        if attempt.held_since.is_none() && is_passed_on(attempt.awaited) {
             // The hold comes first, or a record could be acknowledged behind the end that is read.
             self.holds.set(id, true);
             attempt.held_since = Some(now);
@@ -115,7 +113,7 @@ impl Handovers {
             return;
         };
 
-        attempt.handover.is_ready |= is_committed(attempt.awaited);
+        attempt.handover.is_ready |= is_passed_on(attempt.awaited);
         if !attempt.handover.is_ready && now.since(held_since) > HOLD_MAX {
             attempt.held_since = None;
             self.release(snapshot, id);
