@@ -10,6 +10,7 @@ pub(crate) mod operation;
 mod partitions;
 mod produce;
 mod read;
+mod requests;
 pub(crate) mod security;
 mod telemetry;
 mod topics;

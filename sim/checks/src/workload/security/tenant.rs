@@ -4,26 +4,19 @@
 use std::time::Duration;
 
 use bytes::BufMut;
-use milena_batch::{BatchBuilder, Compression};
 use milena_rpc::{RpcClient, RpcConfig, RpcError};
 use milena_runtime::io::AsyncWriteExt;
 use milena_runtime::{Connection, Runtime};
-use milena_types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Sequence};
+use milena_types::{ErrorCode, Offset};
+use milena_wire::Str;
 use milena_wire::messages::describe_groups_request::DescribeGroupsRequest;
-use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
-use milena_wire::messages::offset_commit_request::{
-    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
-};
-use milena_wire::messages::produce_request::{
-    PartitionProduceData, ProduceRequest, TopicProduceData,
-};
 use milena_wire::messages::share_fetch_request::ShareFetchRequest;
-use milena_wire::{Records, Str};
 
 use super::session::security;
 use crate::plan::security::{TOPICS, plain_password};
 use crate::plan::{PORT, Plan};
 use crate::workload::RunContext;
+use crate::workload::requests::{Identity, Partition, committed, new_producer, produced};
 
 /// Enough to send half of the largest request.
 const UPLOAD_TIME: Duration = Duration::from_secs(2);
@@ -128,43 +121,15 @@ impl Tenant {
     }
 
     async fn open_producer(&self) -> Option<i16> {
-        let request = InitProducerIdRequest {
-            transactional_id: None,
-            ..Default::default()
-        };
-        let granted = self.connection.call(&request).await.ok()?;
-        if granted.error_code != ErrorCode::None.code() {
-            return None;
-        }
-
-        let id = ProducerId(granted.producer_id);
-        let mut batch =
-            BatchBuilder::new(Compression::None).producer(id, ProducerEpoch(0), Sequence(0));
+        let mut batch = new_producer(&self.connection).await?.batch(0);
         batch.append(self.runtime.clock.wall(), Some(b"key"), None, &[]);
 
         // With `acks=1`, only the budget can cause `NOT_ENOUGH_REPLICAS`.
-        let request = ProduceRequest {
-            acks: 1,
-            timeout_ms: 1_000,
-            topic_data: vec![TopicProduceData {
-                name: TOPICS[0].into(),
-                partition_data: vec![PartitionProduceData {
-                    records: Some(Records::from(batch.build(Offset::ZERO))),
-                    ..Default::default()
-                }],
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-        let mut response = self.connection.call_at(9, &request).await.ok()?;
-        Some(
-            response
-                .responses
-                .pop()?
-                .partition_responses
-                .pop()?
-                .error_code,
-        )
+        let partition = Partition::by_name(TOPICS[0], 0);
+        let mut request = partition.produce(&[batch.build(Offset::ZERO)], 1_000);
+        request.acks = 1;
+        let response = self.connection.call_at(9, &request).await.ok()?;
+        Some(produced(response)?.error_code)
     }
 
     async fn create_group(&self, number: u16) -> Option<i16> {
@@ -172,17 +137,9 @@ impl Tenant {
         let id: String = format!("{number:016b}")
             .replace('0', "Aa")
             .replace('1', "BB");
-        let request = OffsetCommitRequest {
-            group_id: id.into(),
-            topics: vec![OffsetCommitRequestTopic {
-                name: TOPICS[0].into(),
-                partitions: vec![OffsetCommitRequestPartition::default()],
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-        let mut response = self.connection.call_at(8, &request).await.ok()?;
-        Some(response.topics.pop()?.partitions.pop()?.error_code)
+        let partition = Partition::by_name(TOPICS[0], 0);
+        let request = Identity::outside(id.into()).commit(partition, 0, Str::new());
+        committed(self.connection.call_at(8, &request).await.ok()?)
     }
 
     async fn open_share_session(&self, number: u16) -> Option<i16> {

@@ -8,14 +8,13 @@ pub(crate) mod wire;
 use std::time::Duration;
 
 use bytes::Bytes;
-use milena_client::{
-    Client, ClientError, FetchOptions, Isolation, NewTopic, ProducerRecord, Record,
-};
+use milena_client::{Client, ClientError, FetchOptions, Isolation, ProducerRecord, Record};
 use milena_runtime::Runtime;
-use milena_types::{ErrorCode, Offset, TopicPartition};
+use milena_types::{Offset, TopicPartition};
 use milena_world::Node;
 
-use super::{BROKERS_CHOICE, RunContext, client};
+use super::requests::{ensure_topic, new_topic};
+use super::{RunContext, client};
 use crate::observation::{Awaited, CommittedRead, Observation, OfTransaction};
 use crate::plan::PlanPartition;
 use crate::plan::transactions::{INPUT, KEYED};
@@ -189,27 +188,10 @@ impl Actor {
 
     /// Creates the topic whose last partition is `last`, however long it takes.
     pub(crate) async fn create(&self, last: PlanPartition, configs: &[(&str, String)]) {
-        let mut new = NewTopic::new(
-            &last.topic_name(),
-            i32::from(last.partition) + 1,
-            BROKERS_CHOICE,
-        );
-        new.configs = configs
-            .iter()
-            .map(|(key, value)| ((*key).to_owned(), value.clone()))
-            .collect();
-
-        loop {
-            let mut created = self
-                .client
-                .create_topics(std::slice::from_ref(&new))
-                .await
-                .unwrap_or_default();
-            match created.pop().map(|created| created.result) {
-                Some(Ok(_)) => return,
-                Some(Err(error)) if error.code() == Some(ErrorCode::TopicAlreadyExists) => return,
-                _ => self.runtime.sleep(AGAIN).await,
-            }
+        let settings = Vec::from_iter(configs.iter().map(|(key, value)| (*key, value.as_str())));
+        let topic = new_topic(&last.topic_name(), i32::from(last.partition) + 1, &settings);
+        while ensure_topic(&self.client, &topic).await.is_none() {
+            self.runtime.sleep(AGAIN).await;
         }
     }
 }

@@ -1,27 +1,13 @@
 //! Batches that a client builds itself, so that it decides when they are sent, and how often.
 
-use milena_batch::{BatchBuilder, Compression};
-use milena_types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Sequence};
-use milena_wire::messages::produce_request::{
-    PartitionProduceData, ProduceRequest, TopicProduceData,
-};
-use milena_wire::{Records, Str};
+use milena_types::{ErrorCode, Offset};
+use milena_wire::messages::produce_request::ProduceRequest;
 
 use super::{AGAIN, Actor};
 use crate::observation::OfTransaction;
 use crate::plan::PlanPartition;
 use crate::workload::leader;
-
-/// A producer as its batches name it.
-#[derive(Clone)]
-pub(crate) struct Sender {
-    /// `None` for a producer that is only idempotent.
-    pub(crate) transactional_id: Option<Str>,
-    pub(crate) id: i64,
-    pub(crate) epoch: i16,
-    /// Whether it uses version 2 of transactions (KIP-890).
-    pub(crate) raises_epoch: bool,
-}
+use crate::workload::requests::{Partition, Sender, produced};
 
 /// A batch of one record.
 pub(crate) struct Batch {
@@ -31,59 +17,32 @@ pub(crate) struct Batch {
     request: ProduceRequest,
 }
 
-impl Sender {
-    /// Reports a new record, and builds its batch.
-    pub(crate) fn batch(
-        &self,
+impl Batch {
+    /// Reports a new record of `sender`, and builds its batch.
+    pub(crate) fn new(
         actor: &Actor,
+        sender: &Sender,
         transaction: u64,
         tp: PlanPartition,
         sequence: i32,
     ) -> Batch {
         let (record, content) = actor.record(transaction, tp, None);
-        let mut batch = BatchBuilder::new(Compression::None)
-            .producer(
-                ProducerId(self.id),
-                ProducerEpoch(self.epoch),
-                Sequence(sequence),
-            )
-            .transactional(self.transactional_id.is_some());
+        let mut batch = sender.batch(sequence);
+        let now = actor.runtime.clock.wall();
+        batch.append(now, content.key.as_deref(), content.value.as_deref(), &[]);
 
-        batch.append(
-            actor.runtime.clock.wall(),
-            content.key.as_deref(),
-            content.value.as_deref(),
-            &content.headers,
-        );
-
-        let records = Some(Records::from(batch.build(Offset::ZERO)));
-        let partition_data = vec![PartitionProduceData {
-            index: tp.index().get(),
-            records,
-            ..Default::default()
-        }];
-
-        let request = ProduceRequest {
-            transactional_id: self.transactional_id.clone(),
-            acks: -1,
-            topic_data: vec![TopicProduceData {
-                name: Str::from(&tp.topic()),
-                partition_data,
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-
+        let mut request = Partition::from(tp).produce(&[batch.build(Offset::ZERO)], 0);
+        request
+            .transactional_id
+            .clone_from(&sender.transactional_id);
         Batch {
             record,
             tp,
-            version: if self.raises_epoch { 12 } else { 11 },
+            version: sender.version::<ProduceRequest>(),
             request,
         }
     }
-}
 
-impl Batch {
     /// Sends it once. `None` without an answer.
     pub(crate) async fn send(&self, actor: &Actor) -> Option<ErrorCode> {
         // without time, the leader appends the batch and does not wait for its followers
@@ -93,8 +52,7 @@ impl Batch {
         };
 
         let connection = leader(&actor.context, &actor.client, self.tp).await?;
-        let reply = connection.call_at(self.version, &request).await.ok()?;
-        let answer = reply.responses.first()?.partition_responses.first()?;
+        let answer = produced(connection.call_at(self.version, &request).await.ok()?)?;
         if answer.error_code == 0 {
             actor.report(OfTransaction::Appended(
                 self.record,

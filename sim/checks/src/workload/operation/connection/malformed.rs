@@ -9,16 +9,14 @@ use milena_batch::{BatchBuilder, Compression, HEADER_LEN, PREFIX, compress, crc3
 use milena_rpc::RpcConfig;
 use milena_runtime::Runtime;
 use milena_types::{ErrorCode, Offset, Timestamp};
-use milena_wire::messages::produce_request::{
-    PartitionProduceData, ProduceRequest, TopicProduceData,
-};
-use milena_wire::{Records, Str};
+use milena_wire::messages::produce_request::ProduceRequest;
 
 use crate::observation::Observation;
 use crate::plan::typed::{arguments, words};
 use crate::plan::{NODE, PORT, Plan};
 use crate::workload::RunContext;
 use crate::workload::operation::{Operation, performed_by};
+use crate::workload::requests::Partition;
 
 /// How long it waits for its connection and the reply.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -116,23 +114,10 @@ async fn run(context: RunContext, runtime: Runtime, args: MalformedArgs) {
 }
 
 fn request(partition: i32, records: Vec<u8>) -> ProduceRequest {
-    let records = Some(Records::from(Bytes::from(records)));
-    let data = PartitionProduceData {
-        index: partition,
-        records,
-        ..Default::default()
-    };
-    let name = Str::from(Plan::topic_name(0));
-    let topic = TopicProduceData {
-        name,
-        partition_data: vec![data],
-        ..Default::default()
-    };
+    let partition = Partition::by_name(Plan::topic_name(0), partition);
     ProduceRequest {
         acks: 1,
-        timeout_ms: 1_000,
-        topic_data: vec![topic],
-        ..Default::default()
+        ..partition.produce(&[Bytes::from(records)], 1_000)
     }
 }
 

@@ -2,16 +2,12 @@
 
 use milena_client::{ClientError, ConfigChange, NewTopic};
 use milena_types::ErrorCode;
-use milena_wire::Str;
-use milena_wire::messages::create_partitions_request::{
-    CreatePartitionsRequest, CreatePartitionsTopic,
-};
-use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 
 use super::Provoker;
 use super::records::strict_leader;
 use crate::plan::topics::STRICT;
 use crate::workload::call_any_broker;
+use crate::workload::requests::{create_partitions, init_producer};
 
 /// The settings of a group that brokers limit with `group.TYPE.min.NAME` and `group.TYPE.max.NAME`.
 const LIMITED: [(&str, &str); 12] = [
@@ -61,26 +57,9 @@ pub(super) async fn topics(provoker: &Provoker) -> Option<()> {
 
     let connection = strict_leader(provoker).await?;
     let grow = async |count| {
-        let topic = CreatePartitionsTopic {
-            name: Str::from(STRICT.topic_name()),
-            count,
-            assignments: None,
-            ..Default::default()
-        };
-        let request = CreatePartitionsRequest {
-            topics: vec![topic],
-            timeout_ms: 1_000,
-            ..Default::default()
-        };
-        Some(
-            connection
-                .call(&request)
-                .await
-                .ok()?
-                .results
-                .pop()?
-                .error_code,
-        )
+        let request = create_partitions(STRICT.topic_name().into(), count, 1_000);
+        let mut response = connection.call(&request).await.ok()?;
+        Some(response.results.pop()?.error_code)
     };
 
     // An earlier attempt may have added the partition.
@@ -111,13 +90,8 @@ pub(super) async fn settings(provoker: &Provoker) -> Option<()> {
         return Some(());
     }
 
-    let request = InitProducerIdRequest {
-        transactional_id: Some(Str::from("refused")),
-        transaction_timeout_ms: provoker
-            .setting("transaction.max.timeout.ms")?
-            .checked_add(1)?,
-        ..Default::default()
-    };
+    let longest_ms = provoker.setting("transaction.max.timeout.ms")?;
+    let request = init_producer(Some("refused".into()), longest_ms.checked_add(1)?);
     let code = call_any_broker(&provoker.client, &request)
         .await?
         .error_code;

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use milena_rpc::RpcClient;
 use milena_types::ErrorCode::{
     self, FencedInstanceId, FencedMemberEpoch, GroupMaxSizeReached, IllegalGeneration,
@@ -10,22 +11,16 @@ use milena_types::ErrorCode::{
     UnknownMemberId, UnreleasedInstanceId,
 };
 use milena_wire::Str;
-use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
-use milena_wire::messages::heartbeat_request::HeartbeatRequest;
-use milena_wire::messages::join_group_request::{JoinGroupRequest, JoinGroupRequestProtocol};
-use milena_wire::messages::offset_commit_request::{
-    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
-};
 use milena_wire::messages::streams_group_heartbeat_request::{
     StreamsGroupHeartbeatRequest, Subtopology, Topology,
 };
-use milena_wire::messages::sync_group_request::SyncGroupRequest;
 use milena_world::{Salt, Stream};
 
 use super::Provoker;
 use crate::plan::Plan;
 use crate::settings::table::STREAMS_GROUP;
 use crate::workload::operation::group::alter_groups::alter_group;
+use crate::workload::requests::{Identity, Partition, committed};
 use crate::workload::{GROUP_KEY, find_coordinator};
 
 /// No session ends within this time, even by a fast clock. Later answers are not judged.
@@ -56,25 +51,12 @@ pub(super) async fn offsets(provoker: &Provoker) -> Option<()> {
     }
 
     for (fault, bytes, due) in steps {
-        let partition = OffsetCommitRequestPartition {
-            committed_metadata: Some("x".repeat(bytes).into()),
-            ..Default::default()
-        };
-        let request = OffsetCommitRequest {
-            group_id: group.id.clone(),
-            topics: vec![OffsetCommitRequestTopic {
-                name: Plan::topic_name(0).into(),
-                partitions: vec![partition],
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-        let mut response = group.connection.call_at(8, &request).await.ok()?;
-        provoker.expect(
-            fault,
-            response.topics.pop()?.partitions.pop()?.error_code,
-            due,
-        )?;
+        let partition = Partition::by_name(Plan::topic_name(0), 0);
+        let request = group
+            .outsider()
+            .commit(partition, 0, "x".repeat(bytes).into());
+        let response = group.connection.call_at(8, &request).await.ok()?;
+        provoker.expect(fault, committed(response)?, due)?;
     }
     Some(())
 }
@@ -82,17 +64,9 @@ pub(super) async fn offsets(provoker: &Provoker) -> Option<()> {
 pub(super) async fn classic(provoker: &Provoker) -> Option<()> {
     let group = Group::new(provoker).await?;
     let join = async |version, protocol: &'static str, session_timeout_ms| {
-        let request = JoinGroupRequest {
-            group_id: group.id.clone(),
-            session_timeout_ms,
-            rebalance_timeout_ms: TIMEOUT_MS,
-            protocol_type: "provoke".into(),
-            protocols: vec![JoinGroupRequestProtocol {
-                name: protocol.into(),
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
+        let mut request = group.outsider().join("provoke", &[protocol], &Bytes::new());
+        request.session_timeout_ms = session_timeout_ms;
+        request.rebalance_timeout_ms = TIMEOUT_MS;
         group.connection.call_at(version, &request).await.ok()
     };
 
@@ -105,43 +79,27 @@ pub(super) async fn classic(provoker: &Provoker) -> Option<()> {
 
     // Before version 4, a member joins without asking for its id first. The group is stored with
     // its first assignment, and a coordinator that loads again forgets it until then.
-    let member = join(3, "a", TIMEOUT_MS.max(shortest)).await?;
-    group.expect("a first member", member.error_code, ACCEPTED)?;
-    let sync = SyncGroupRequest {
-        group_id: group.id.clone(),
-        generation_id: member.generation_id,
-        member_id: member.member_id.clone(),
-        ..Default::default()
+    let joined = join(3, "a", TIMEOUT_MS.max(shortest)).await?;
+    group.expect("a first member", joined.error_code, ACCEPTED)?;
+    let member = |id: &Str, ahead: i32| Identity {
+        id: id.clone(),
+        epoch: joined.generation_id + ahead,
+        ..group.outsider()
     };
+    let sync = member(&joined.member_id, 0).sync();
     if group.connection.call_at(3, &sync).await.ok()?.error_code != 0 {
         return None;
     }
 
-    for (fault, member_id, generation_id, due) in [
-        (
-            "a future generation",
-            member.member_id,
-            member.generation_id + 1,
-            IllegalGeneration,
-        ),
-        (
-            "an invented member",
-            "invented".into(),
-            member.generation_id,
-            UnknownMemberId,
-        ),
+    let future = member(&joined.member_id, 1);
+    let invented = member(&"invented".into(), 0);
+    for (fault, sender, due) in [
+        ("a future generation", future, IllegalGeneration),
+        ("an invented member", invented, UnknownMemberId),
     ] {
-        let request = HeartbeatRequest {
-            group_id: group.id.clone(),
-            generation_id,
-            member_id,
-            ..Default::default()
-        };
-        group.expect(
-            fault,
-            group.connection.call(&request).await.ok()?.error_code,
-            due,
-        )?;
+        let request = sender.classic_heartbeat();
+        let response = group.connection.call(&request).await.ok()?;
+        group.expect(fault, response.error_code, due)?;
     }
 
     // This client never comes back with its id.
@@ -200,6 +158,10 @@ impl Group<'_> {
         })
     }
 
+    fn outsider(&self) -> Identity {
+        Identity::outside(self.id.clone())
+    }
+
     fn expect(&self, fault: &'static str, code: i16, due: ErrorCode) -> Option<()> {
         if self.provoker.context.cluster.world.now() > self.began + SESSION_MIN {
             return None;
@@ -246,16 +208,13 @@ impl Group<'_> {
 
     /// Returns the error code and the member's epoch.
     async fn consumer_heartbeat(&self, (id, instance): Member, epoch: i32) -> Option<(i16, i32)> {
-        let request = ConsumerGroupHeartbeatRequest {
-            group_id: self.id.clone(),
-            member_id: id.into(),
-            instance_id: instance.map(Str::from),
-            member_epoch: epoch,
-            rebalance_timeout_ms: TIMEOUT_MS,
-            subscribed_topic_names: Some(vec![Plan::topic_name(0).into()]),
-            topic_partitions: Some(Vec::new()),
-            ..Default::default()
+        let member = Identity {
+            group: self.id.clone(),
+            id: id.into(),
+            instance: instance.map(Str::from),
+            epoch,
         };
+        let request = member.consumer_heartbeat(vec![Plan::topic_name(0).into()], TIMEOUT_MS);
         let response = self.connection.call(&request).await.ok()?;
         Some((response.error_code, response.member_epoch))
     }

@@ -2,18 +2,13 @@
 
 use bytes::Bytes;
 use milena_batch::{BatchBuilder, Compression};
-use milena_client::NewTopic;
 use milena_rpc::RpcClient;
-use milena_types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
-use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
-use milena_wire::messages::produce_request::{
-    PartitionProduceData, ProduceRequest, TopicProduceData,
-};
-use milena_wire::{Records, Str};
+use milena_types::{ErrorCode, Offset, Timestamp};
 
 use super::Provoker;
 use crate::plan::topics::STRICT;
-use crate::workload::{BROKERS_CHOICE, leader};
+use crate::workload::leader;
+use crate::workload::requests::{Partition, Sender, init_producer, new_topic, produced};
 
 /// The limits of the topic. No fault moves a clock by as much as its timestamps may differ.
 const BATCH_BYTES: usize = 1_000;
@@ -77,11 +72,7 @@ pub(super) async fn sequences(provoker: &Provoker) -> Option<()> {
     use ErrorCode::{InvalidProducerEpoch, OutOfOrderSequenceNumber};
 
     let connection = strict_leader(provoker).await?;
-    let request = InitProducerIdRequest {
-        transactional_id: None,
-        ..Default::default()
-    };
-    let granted = connection.call(&request).await.ok()?;
+    let granted = connection.call(&init_producer(None, 0)).await.ok()?;
     provoker.expect("a new producer", granted.error_code, ErrorCode::None)?;
 
     // Each batch has three records.
@@ -95,12 +86,11 @@ pub(super) async fn sequences(provoker: &Provoker) -> Option<()> {
         ("a new epoch", 1, 0, ErrorCode::None),
         ("an old epoch", 0, 4, InvalidProducerEpoch),
     ] {
-        let id = ProducerId(granted.producer_id);
-        let mut builder = BatchBuilder::new(Compression::None).producer(
-            id,
-            ProducerEpoch(epoch),
-            Sequence(sequence),
-        );
+        let sender = Sender {
+            epoch,
+            ..Sender::idempotent(granted.producer_id)
+        };
+        let mut builder = sender.batch(sequence);
         for _ in 0..3 {
             builder.append(provoker.runtime.clock.wall(), None, None, &[]);
         }
@@ -113,17 +103,17 @@ pub(super) async fn sequences(provoker: &Provoker) -> Option<()> {
 
 /// Creates the topic unless it exists, and connects to its leader.
 pub(super) async fn strict_leader(provoker: &Provoker) -> Option<RpcClient> {
-    let limits = [
-        ("max.message.bytes", BATCH_BYTES as i64),
-        ("max.decompressed.message.bytes", DECOMPRESSED_BYTES as i64),
-        ("message.timestamp.after.max.ms", TIMESTAMP_MS),
-        ("message.timestamp.before.max.ms", TIMESTAMP_MS),
-        ("retention.ms", -1),
+    let settings: [(&str, &str); 5] = [
+        ("max.message.bytes", &BATCH_BYTES.to_string()),
+        (
+            "max.decompressed.message.bytes",
+            &DECOMPRESSED_BYTES.to_string(),
+        ),
+        ("message.timestamp.after.max.ms", &TIMESTAMP_MS.to_string()),
+        ("message.timestamp.before.max.ms", &TIMESTAMP_MS.to_string()),
+        ("retention.ms", "-1"),
     ];
-    let mut topic = NewTopic::new(&STRICT.topic_name(), 1, BROKERS_CHOICE);
-    topic.configs = limits
-        .map(|(key, limit)| (key.to_owned(), limit.to_string()))
-        .into();
+    let topic = new_topic(&STRICT.topic_name(), 1, &settings);
 
     provoker.client.create_topics(&[topic]).await.ok()?;
     leader(&provoker.context, &provoker.client, STRICT).await
@@ -131,28 +121,7 @@ pub(super) async fn strict_leader(provoker: &Provoker) -> Option<RpcClient> {
 
 /// Sends each batch as an entry for the same partition. Returns the error code of the last answer.
 async fn produce(connection: &RpcClient, batches: &[Bytes]) -> Option<i16> {
-    let entry = |batch: &Bytes| PartitionProduceData {
-        records: Some(Records::from(batch.clone())),
-        ..Default::default()
-    };
-    let request = ProduceRequest {
-        acks: -1,
-        timeout_ms: 1_000,
-        topic_data: vec![TopicProduceData {
-            name: Str::from(STRICT.topic_name()),
-            partition_data: batches.iter().map(entry).collect(),
-            ..Default::default()
-        }],
-        ..Default::default()
-    };
-
+    let request = Partition::from(STRICT).produce(batches, 1_000);
     let response = connection.call_at(VERSION, &request).await.ok()?;
-    Some(
-        response
-            .responses
-            .last()?
-            .partition_responses
-            .last()?
-            .error_code,
-    )
+    Some(produced(response)?.error_code)
 }

@@ -3,18 +3,11 @@
 
 use bytes::Bytes;
 use milena_types::ErrorCode;
-use milena_wire::messages::consumer_group_heartbeat_request::{
-    ConsumerGroupHeartbeatRequest, TopicPartitions,
-};
+use milena_wire::messages::consumer_group_heartbeat_request::TopicPartitions;
 use milena_wire::messages::consumer_protocol_assignment::ConsumerProtocolAssignment;
 use milena_wire::messages::consumer_protocol_subscription::ConsumerProtocolSubscription;
 use milena_wire::messages::delete_groups_request::DeleteGroupsRequest;
-use milena_wire::messages::heartbeat_request::HeartbeatRequest;
-use milena_wire::messages::join_group_request::{JoinGroupRequest, JoinGroupRequestProtocol};
 use milena_wire::messages::leave_group_request::{LeaveGroupRequest, MemberIdentity};
-use milena_wire::messages::offset_commit_request::{
-    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
-};
 use milena_wire::messages::offset_delete_request::{
     OffsetDeleteRequest, OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
 };
@@ -25,10 +18,11 @@ use milena_wire::messages::share_fetch_request::{
     AcknowledgementBatch, FetchPartition, FetchTopic, ShareFetchRequest,
 };
 use milena_wire::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest;
-use milena_wire::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
+use milena_wire::messages::sync_group_request::SyncGroupRequestAssignment;
 use milena_wire::{Message, Str, encode};
 
 use super::{Actor, IDS, Partition, Target};
+use crate::workload::requests::{Identity, committed};
 
 /// The share group. It keeps its id until it is deleted, so workers seldom take one of [`IDS`].
 const QUEUE: &str = "steps-queue";
@@ -113,13 +107,15 @@ impl Actor {
         self.member.group.clone()
     }
 
-    /// The member id, the instance id and the epoch for a commit.
-    pub(super) fn committer(&mut self) -> (Str, Option<Str>, i32) {
+    /// Who commits to `group`: this member, or a client that is no member.
+    pub(super) fn committer(&mut self, group: Str) -> Identity {
         if self.member.epoch == 0 || self.one_in(4) {
-            return (Str::new(), None, -1);
+            return Identity::outside(group);
         }
-        let epoch = self.some_member_epoch();
-        (self.member.id.clone(), self.member.instance.clone(), epoch)
+        Identity {
+            group,
+            ..self.some_identity()
+        }
     }
 
     /// An offset that no other commit has.
@@ -133,8 +129,20 @@ impl Actor {
         topics.iter().map(|name| Str::from(*name)).collect()
     }
 
-    fn some_member_epoch(&mut self) -> i32 {
-        self.member.epoch + i32::from(self.slip())
+    fn identity(&self) -> Identity {
+        Identity {
+            group: self.member.group.clone(),
+            id: self.member.id.clone(),
+            instance: self.member.instance.clone(),
+            epoch: self.member.epoch,
+        }
+    }
+
+    /// Its identity, now and then with a wrong epoch.
+    fn some_identity(&mut self) -> Identity {
+        let mut identity = self.identity();
+        identity.epoch += i32::from(self.slip());
+        identity
     }
 
     fn own_coordinator(&self) -> Target {
@@ -164,24 +172,14 @@ impl Actor {
             topics: self.member.topics.clone(),
             ..Default::default()
         };
-        let protocol = |name: &&'static str| JoinGroupRequestProtocol {
-            name: Str::from(*name),
-            metadata: embedded(&subscription),
-            ..Default::default()
-        };
         let assignors: &[&str] =
             self.pick(&[&["a", "b"][..], &["a", "b"], &["a"], &["b", "a"], &["b"]]);
 
-        let request = JoinGroupRequest {
-            group_id: self.member.group.clone(),
-            session_timeout_ms: self.timeout_ms().max(100),
-            rebalance_timeout_ms: self.timeout_ms(),
-            member_id: self.member.id.clone(),
-            group_instance_id: self.member.instance.clone(),
-            protocol_type: "consumer".into(),
-            protocols: assignors.iter().map(protocol).collect(),
-            ..Default::default()
-        };
+        let mut request = self
+            .identity()
+            .join("consumer", assignors, &embedded(&subscription));
+        request.session_timeout_ms = self.timeout_ms().max(100);
+        request.rebalance_timeout_ms = self.timeout_ms();
         let version = self.pick(&[5, 9]);
         let response = self.send(self.own_coordinator(), version, request).await?;
 
@@ -206,27 +204,15 @@ impl Actor {
             ..Default::default()
         };
         let members = self.member.unsynced.take().unwrap_or_default();
-        let request = SyncGroupRequest {
-            group_id: self.member.group.clone(),
-            generation_id: self.some_member_epoch(),
-            member_id: self.member.id.clone(),
-            group_instance_id: self.member.instance.clone(),
-            assignments: members.into_iter().map(part).collect(),
-            ..Default::default()
-        };
+        let mut request = self.some_identity().sync();
+        request.assignments = members.into_iter().map(part).collect();
         let response = self.send(self.own_coordinator(), 4, request).await?;
         self.take_group_error(response.error_code);
         Some(())
     }
 
     pub(super) async fn classic_heartbeat(&mut self) -> Option<()> {
-        let request = HeartbeatRequest {
-            group_id: self.member.group.clone(),
-            generation_id: self.some_member_epoch(),
-            member_id: self.member.id.clone(),
-            group_instance_id: self.member.instance.clone(),
-            ..Default::default()
-        };
+        let request = self.some_identity().classic_heartbeat();
         let response = self.send(self.own_coordinator(), 4, request).await?;
         self.take_group_error(response.error_code);
         Some(())
@@ -234,24 +220,18 @@ impl Actor {
 
     /// Joins or stays, unless it has an `epoch` with which to leave.
     pub(super) async fn consumer_heartbeat(&mut self, epoch: Option<i32>) -> Option<()> {
-        let member_epoch = epoch.unwrap_or_else(|| self.some_member_epoch().max(0));
-        if member_epoch == 0 {
+        let mut identity = self.identity();
+        identity.epoch = epoch.unwrap_or_else(|| self.some_identity().epoch.max(0));
+        if identity.epoch == 0 {
             self.member.owned.clear();
         }
         if self.one_in(15) {
             self.member.topics = self.some_topics();
         }
 
-        let request = ConsumerGroupHeartbeatRequest {
-            group_id: self.member.group.clone(),
-            member_id: self.member.id.clone(),
-            member_epoch,
-            instance_id: self.member.instance.clone(),
-            rebalance_timeout_ms: self.timeout_ms(),
-            subscribed_topic_names: Some(self.member.topics.clone()),
-            topic_partitions: Some(self.member.owned.clone()),
-            ..Default::default()
-        };
+        let mut request =
+            identity.consumer_heartbeat(self.member.topics.clone(), self.timeout_ms());
+        request.topic_partitions = Some(self.member.owned.clone());
         let response = self.send(self.own_coordinator(), 1, request).await?;
         if response.error_code != 0 {
             self.take_group_error(response.error_code);
@@ -309,27 +289,10 @@ impl Actor {
     pub(super) async fn commit_with_result(&mut self) -> Option<i16> {
         let partition = self.partition().await?;
         let group_id = self.group_id();
-        let (member_id, group_instance_id, generation_id_or_member_epoch) = self.committer();
-        let offset = OffsetCommitRequestPartition {
-            partition_index: partition.index,
-            committed_offset: self.new_offset(),
-            committed_metadata: Some(self.pick(&["", "text"]).into()),
-            ..Default::default()
-        };
-        let request = OffsetCommitRequest {
-            group_id: group_id.clone(),
-            generation_id_or_member_epoch,
-            member_id,
-            group_instance_id,
-            topics: vec![OffsetCommitRequestTopic {
-                name: partition.topic,
-                partitions: vec![offset],
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-        let response = self.send(Target::Group(group_id), 9, request).await?;
-        Some(response.topics.first()?.partitions.first()?.error_code)
+        let member = self.committer(group_id.clone());
+        let text = self.pick(&["", "text"]).into();
+        let request = member.commit(partition, self.new_offset(), text);
+        committed(self.send(Target::Group(group_id), 9, request).await?)
     }
 
     pub(super) async fn fetch_offset(&mut self) -> Option<()> {

@@ -4,22 +4,16 @@ use milena_batch::{BatchBuilder, Compression};
 use milena_client::{Isolation, OffsetSpec};
 use milena_runtime::Runtime;
 use milena_types::{Offset, PartitionIndex, Timestamp, TopicIdPartition, TopicName};
-use milena_wire::messages::delete_records_request::{
-    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
-};
-use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use milena_wire::messages::fetch_response::PartitionData;
 use milena_wire::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
-};
-use milena_wire::messages::produce_request::{
-    PartitionProduceData, ProduceRequest, TopicProduceData,
 };
 use milena_wire::{Records, Str};
 
 use super::{Actor, IDS, Partition, TOPICS, Target};
 use crate::oracle::batches_in;
 use crate::workload::RunContext;
+use crate::workload::requests::{fetched, produced};
 
 /// So few keys that the cleaner always has work.
 const KEYS: [&str; 4] = ["a", "b", "c", "d"];
@@ -31,7 +25,11 @@ impl Actor {
         let somewhere = start + self.random.below((end - start).max(0) as u64 + 1) as i64;
 
         match self.random.below(20) {
-            0 => self.delete_records(&partition, somewhere).await,
+            0 => {
+                let request = partition.delete_records(somewhere, self.scale_ms);
+                let leader = Target::Leader(partition);
+                self.send(leader, 2, request).await.map(drop)
+            }
             1..8 => {
                 let builder = BatchBuilder::new(Compression::None);
                 let records = self.pick(&[1, 1, 3]);
@@ -67,28 +65,11 @@ impl Actor {
             let time = Timestamp(self.runtime.clock.wall().get() - age_ms);
             builder.append(time, Some(key), value.as_deref().map(str::as_bytes), &[]);
         }
-        let bytes = builder.build(Offset::ZERO);
 
-        let request = ProduceRequest {
-            transactional_id,
-            acks: -1,
-            timeout_ms: self.scale_ms,
-            topic_data: vec![TopicProduceData {
-                name: partition.topic.clone(),
-                partition_data: vec![PartitionProduceData {
-                    index: partition.index,
-                    records: Some(Records::from(bytes)),
-                    ..Default::default()
-                }],
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-        let response = self
-            .send(Target::Leader(partition.clone()), version, request)
-            .await?;
-
-        let answer = response.responses.first()?.partition_responses.first()?;
+        let mut request = partition.produce(&[builder.build(Offset::ZERO)], self.scale_ms);
+        request.transactional_id = transactional_id;
+        let leader = Target::Leader(partition.clone());
+        let answer = produced(self.send(leader, version, request).await?)?;
         if answer.error_code == 0 {
             self.ends.insert(
                 partition.clone(),
@@ -105,24 +86,10 @@ impl Actor {
         from: i64,
         reads_committed: bool,
     ) -> Option<PartitionData> {
-        let request = FetchRequest {
-            isolation_level: i8::from(reads_committed),
-            topics: vec![FetchTopic {
-                topic_id: partition.topic_id,
-                partitions: vec![FetchPartition {
-                    partition: partition.index,
-                    fetch_offset: from,
-                    partition_max_bytes: self.pick(&[1, 300, 10_000, 10_000]),
-                    ..Default::default()
-                }],
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-        let mut response = self
-            .send(Target::Leader(partition.clone()), 13, request)
-            .await?;
-        let answer = response.responses.pop()?.partitions.pop()?;
+        let mut request = partition.fetch(from, self.pick(&[1, 300, 10_000, 10_000]));
+        request.isolation_level = i8::from(reads_committed);
+        let leader = Target::Leader(partition.clone());
+        let answer = fetched(self.send(leader, 13, request).await?)?;
         if answer.error_code != 0 {
             // An error about the offset does not say where the log begins.
             self.ends.entry(partition.clone()).or_default().0 += 1;
@@ -156,25 +123,6 @@ impl Actor {
             ..Default::default()
         };
         self.send(Target::Leader(partition.clone()), 7, request)
-            .await
-            .map(drop)
-    }
-
-    async fn delete_records(&mut self, partition: &Partition, offset: i64) -> Option<()> {
-        let request = DeleteRecordsRequest {
-            topics: vec![DeleteRecordsTopic {
-                name: partition.topic.clone(),
-                partitions: vec![DeleteRecordsPartition {
-                    partition_index: partition.index,
-                    offset,
-                    ..Default::default()
-                }],
-                ..Default::default()
-            }],
-            timeout_ms: self.scale_ms,
-            ..Default::default()
-        };
-        self.send(Target::Leader(partition.clone()), 2, request)
             .await
             .map(drop)
     }

@@ -18,7 +18,7 @@ use std::time::Duration;
 use milena_client::{Client, TopicInfo};
 use milena_rpc::RpcClient;
 use milena_runtime::{BoxFuture, Runtime};
-use milena_types::{NodeId, PartitionIndex, TopicId};
+use milena_types::{NodeId, PartitionIndex};
 use milena_wire::{Request, Str};
 use milena_world::{Salt, Stream};
 
@@ -29,6 +29,7 @@ use crate::plan::steps::Selection;
 use crate::plan::topics::OF_STEPS as TOPICS;
 use crate::plan::typed::{Arguments, arguments, words};
 use crate::workload::operation::Operation;
+use crate::workload::requests::Partition;
 use crate::workload::{GROUP_KEY, RunContext, TRANSACTION_KEY, client, find_coordinator};
 
 /// The ids of groups, and also the transactional ids.
@@ -91,14 +92,6 @@ async fn run(context: RunContext, runtime: Runtime, args: StepsArgs, selection: 
         actor.random = stream(format!("pause {number}"));
         actor.pause().await;
     }
-}
-
-/// A partition, as a client knows it. Its topic may have been deleted since.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-struct Partition {
-    topic: Str,
-    topic_id: TopicId,
-    index: i32,
 }
 
 /// Who is to answer a request.

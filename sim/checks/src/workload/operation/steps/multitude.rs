@@ -6,15 +6,13 @@
 use std::time::Duration;
 
 use milena_batch::{BatchBuilder, Compression};
-use milena_client::NewTopic;
 use milena_runtime::{Lane, Runtime};
-use milena_types::{ProducerEpoch, ProducerId, Sequence};
-use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 
 use super::{Actor, Partition, Target};
 use crate::plan::typed::{arguments, words};
+use crate::workload::RunContext;
 use crate::workload::operation::{Operation, performed_by};
-use crate::workload::{BROKERS_CHOICE, RunContext};
+use crate::workload::requests::{Sender, create_topic, init_producer, new_topic};
 
 const TOPIC: &str = "t5400";
 /// How many clients work side by side.
@@ -110,13 +108,12 @@ impl Actor {
         let partition = self.own_partition(of).await?;
         match of {
             Of::Producers => {
-                let request = InitProducerIdRequest {
-                    transactional_id: None,
-                    ..Default::default()
-                };
-                let response = self.send(Target::AnyBroker, 4, request).await?;
+                let response = self
+                    .send(Target::AnyBroker, 4, init_producer(None, 0))
+                    .await?;
                 let id = (response.error_code == 0).then_some(response.producer_id)?;
-                self.write_one(&partition, batch_of(id, 0)).await?;
+                self.write_one(&partition, Sender::idempotent(id).batch(0))
+                    .await?;
                 Some(id)
             }
             Of::Groups => {
@@ -145,8 +142,8 @@ impl Actor {
         match of {
             // The first batch is a duplicate, and the third one may be out of order.
             Of::Producers => {
-                let sequence = self.pick(&[0, 0, 1, 2]);
-                self.write_one(&partition, batch_of(one, sequence)).await
+                let batch = Sender::idempotent(one).batch(self.pick(&[0, 0, 1, 2]));
+                self.write_one(&partition, batch).await
             }
             Of::Groups => {
                 self.stay_in(group_name(one), true);
@@ -164,11 +161,11 @@ impl Actor {
         }
 
         // No two batches fit into such a segment.
-        let mut topic = NewTopic::new(TOPIC, 1, BROKERS_CHOICE);
-        if of == Of::Segments {
-            topic.configs = [("internal.segment.bytes".to_owned(), "120".to_owned())].into();
-        }
-        let _ = self.client.create_topics(&[topic]).await;
+        let settings: &[_] = match of {
+            Of::Segments => &[("internal.segment.bytes", "120")],
+            _ => &[],
+        };
+        let _ = create_topic(&self.client, &new_topic(TOPIC, 1, settings)).await;
         None
     }
 
@@ -176,11 +173,6 @@ impl Actor {
         let code = self.write(partition, 11, None, builder, 1).await?;
         (code == 0).then_some(())
     }
-}
-
-fn batch_of(producer: i64, sequence: i32) -> BatchBuilder {
-    let builder = BatchBuilder::new(Compression::None);
-    builder.producer(ProducerId(producer), ProducerEpoch(0), Sequence(sequence))
 }
 
 fn group_name(number: i64) -> String {

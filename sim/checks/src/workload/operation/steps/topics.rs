@@ -1,16 +1,13 @@
 //! The steps of an operator, who changes the shared topics under all other clients.
 
-use milena_client::{Move, NewTopic};
+use milena_client::Move;
 use milena_types::{PartitionIndex, TopicName, TopicPartition};
 use milena_wire::Str;
-use milena_wire::messages::create_partitions_request::{
-    CreatePartitionsRequest, CreatePartitionsTopic,
-};
 use milena_wire::messages::delete_topics_request::DeleteTopicsRequest;
 
 use super::{Actor, Partition, TOPICS, Target};
-use crate::workload::BROKERS_CHOICE;
 use crate::workload::operation::transaction::transaction_version::{Level, update_to};
+use crate::workload::requests::{create_partitions, create_topic, new_topic};
 
 const PARTITIONS_MAX: i32 = 3;
 
@@ -27,16 +24,8 @@ impl Actor {
                 self.send(Target::AnyBroker, 5, request).await.map(drop)
             }
             2..4 => {
-                let request = CreatePartitionsRequest {
-                    topics: vec![CreatePartitionsTopic {
-                        name: partition.topic,
-                        count: PARTITIONS_MAX.min(partition.index + 2),
-                        assignments: None,
-                        ..Default::default()
-                    }],
-                    timeout_ms: self.scale_ms,
-                    ..Default::default()
-                };
+                let count = PARTITIONS_MAX.min(partition.index + 2);
+                let request = create_partitions(partition.topic, count, self.scale_ms);
                 self.send(Target::AnyBroker, 3, request).await.map(drop)
             }
             4 => {
@@ -51,27 +40,21 @@ impl Actor {
 
     /// Segments hold a few batches, and the cleaner takes them as soon as possible.
     pub(super) async fn create_topic(&mut self, name: Str) {
+        let policy = if name == TOPICS[0] {
+            "compact"
+        } else {
+            "delete"
+        };
         let settings = [
-            (
-                "cleanup.policy",
-                if name == TOPICS[0] {
-                    "compact"
-                } else {
-                    "delete"
-                },
-            ),
+            ("cleanup.policy", policy),
             ("internal.segment.bytes", self.pick(&["300", "1000"])),
             ("delete.retention.ms", self.pick(&["0", "1000", "86400000"])),
             ("min.cleanable.dirty.ratio", "0"),
             ("retention.ms", "-1"),
         ];
-        let mut topic = NewTopic::new(&name, 1, BROKERS_CHOICE);
-        topic.configs = settings
-            .map(|(key, value)| (key.to_owned(), value.to_owned()))
-            .into();
 
         // Another client may have been faster.
-        let _ = self.client.create_topics(&[topic]).await;
+        let _ = create_topic(&self.client, &new_topic(&name, 1, &settings)).await;
     }
 
     async fn elect_next_replica(&mut self, partition: &Partition) -> Option<()> {

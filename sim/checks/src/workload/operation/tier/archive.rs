@@ -9,12 +9,13 @@ use milena_client::{
     Acks, Client, FetchOptions, NewTopic, Producer, ProducerConfig, ProducerRecord,
 };
 use milena_runtime::{Lane, Runtime};
-use milena_types::{ErrorCode, Offset, Timestamp};
+use milena_types::{Offset, Timestamp};
 
 use crate::plan::PlanPartition;
 use crate::plan::tiering::{ARCHIVE, ARCHIVE_TOPICS, ENABLE, LOCAL_MS};
 use crate::plan::typed::{arguments, words};
 use crate::workload::operation::{Operation, performed_by};
+use crate::workload::requests::ensure_topic;
 use crate::workload::{BROKERS_CHOICE, RunContext, client};
 
 /// The time limit of a request.
@@ -144,16 +145,11 @@ impl Archive {
 
     /// As [`Archive::create`], for any `topic`.
     pub(super) async fn create_topic(&self, topic: NewTopic) -> bool {
-        let topics = [topic];
         while !self.context.progress.is_over() {
-            let mut created = self.client.create_topics(&topics).await.unwrap_or_default();
-            match created.pop().map(|created| created.result) {
-                Some(Ok(_)) => return true,
-                Some(Err(error)) if error.code() == Some(ErrorCode::TopicAlreadyExists) => {
-                    return true;
-                }
-                _ => self.runtime.sleep(RETRY_DELAY).await,
+            if ensure_topic(&self.client, &topic).await.is_some() {
+                return true;
             }
+            self.runtime.sleep(RETRY_DELAY).await;
         }
         false
     }

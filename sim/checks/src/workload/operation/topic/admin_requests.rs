@@ -10,8 +10,6 @@ use milena_runtime::Runtime;
 use milena_types::{ErrorCode, ProducerId, TopicId};
 use milena_wire::Str;
 use milena_wire::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
-use milena_wire::messages::delete_topics_request::{DeleteTopicState, DeleteTopicsRequest};
-use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 use milena_wire::messages::metadata_request::MetadataRequest;
 use milena_world::{Salt, Stream};
 
@@ -21,6 +19,7 @@ use crate::plan::topics::ADMIN_TOPICS;
 use crate::plan::typed::arguments;
 use crate::plan::{PORT, Plan};
 use crate::workload::operation::{Operation, performed_by};
+use crate::workload::requests::{delete_topic, init_producer};
 use crate::workload::{BROKERS_CHOICE, RunContext};
 
 /// The time limit of a connection and of a request.
@@ -158,19 +157,8 @@ impl AdminConnection {
     }
 
     async fn delete(&self, topic: u16, id: TopicId) -> Result<(), RpcError> {
-        let doomed = DeleteTopicState {
-            name: None,
-            topic_id: id,
-            ..Default::default()
-        };
-        let request = DeleteTopicsRequest {
-            topics: vec![doomed],
-            timeout_ms: TIMEOUT_MS,
-            ..Default::default()
-        };
-
         self.observe(OfAdmin::DeleteAsked(topic, id));
-        let response = self.connection.call(&request).await?;
+        let response = self.connection.call(&delete_topic(id, TIMEOUT_MS)).await?;
         let result = response.responses.first().expect("each topic has a result");
         match ErrorCode::from_wire(result.error_code) {
             Some(ErrorCode::None) => {
@@ -194,12 +182,7 @@ impl AdminConnection {
     }
 
     async fn get_producer_id(&self) -> Result<(), RpcError> {
-        let request = InitProducerIdRequest {
-            transactional_id: None,
-            ..Default::default()
-        };
-
-        let response = self.connection.call(&request).await?;
+        let response = self.connection.call(&init_producer(None, 0)).await?;
         if response.error_code == ErrorCode::None.code() {
             self.observe(OfAdmin::ProducerId(ProducerId(response.producer_id)));
             self.did("admin-requests: got a producer id");

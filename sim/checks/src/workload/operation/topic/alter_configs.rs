@@ -7,8 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_client::{
-    Acks, Client, ClientError, Configured, FetchOptions, Isolation, NewTopic, OffsetSpec, Producer,
-    ProducerConfig, ProducerRecord,
+    Client, ClientError, Configured, FetchOptions, Isolation, OffsetSpec, Producer, ProducerRecord,
 };
 use milena_runtime::{Lane, Runtime};
 use milena_types::{ErrorCode, Offset, PartitionIndex, TopicName};
@@ -18,12 +17,14 @@ use milena_wire::messages::incremental_alter_configs_request::{
 };
 use milena_world::{Salt, Stream};
 
+use super::compact::small_batches;
 use crate::observation::{Keys, Observation, OfConfig};
 use crate::plan::Plan;
 use crate::plan::topics::ALTERED;
 use crate::plan::typed::arguments;
 use crate::workload::operation::{Operation, performed_by};
-use crate::workload::{BROKERS_CHOICE, RunContext, call_any_broker, client};
+use crate::workload::requests::{ensure_topic, new_topic};
+use crate::workload::{RunContext, call_any_broker, client};
 
 /// Kafka's resource type for a topic.
 const TOPIC: i8 = 2;
@@ -79,7 +80,11 @@ async fn run(context: RunContext, runtime: Runtime, args: AlterConfigsArgs) {
     let client = client(&context, &runtime, "alter", REQUEST);
 
     if args.number == 0 {
-        create_topic(&context, &runtime, &client).await;
+        let topic = new_topic(ALTERED, 1, &[]);
+        while !context.progress.is_over() && ensure_topic(&client, &topic).await.is_none() {
+            runtime.sleep(AGAIN).await;
+        }
+
         let writing = write(context.clone(), runtime.clone());
         drop(runtime.spawn(Lane::Data, "altered-write", writing));
         let reading = read(context.clone(), runtime.clone());
@@ -296,35 +301,11 @@ fn altered() -> TopicName {
     TopicName::new(ALTERED).expect("it is a legal name")
 }
 
-/// Creates the topic, however long it takes.
-async fn create_topic(context: &RunContext, runtime: &Runtime, client: &Client) {
-    while !context.progress.is_over() {
-        let new = NewTopic::new(ALTERED, 1, BROKERS_CHOICE);
-        let created = client.create_topics(&[new]).await.unwrap_or_default();
-        match created.into_iter().next().map(|created| created.result) {
-            Some(Ok(_)) => return,
-            Some(Err(error)) if error.code() == Some(ErrorCode::TopicAlreadyExists) => return,
-            _ => runtime.sleep(AGAIN).await,
-        }
-    }
-}
-
 /// Writes records with keys until producers end, since the topic may be compacted.
 async fn write(context: RunContext, runtime: Runtime) {
     let mut random = Stream::new(context.cluster.plan().seed, Salt::Workload, "altered");
-    let config = ProducerConfig {
-        acks: Acks::All,
-        idempotent: true,
-        max_in_flight: 5,
-        batch_bytes: 300,
-        max_block: Duration::from_secs(5),
-        delivery_timeout: Duration::from_secs(20),
-        request_timeout: REQUEST,
-        retry_backoff: Duration::from_millis(20),
-        retry_backoff_max: Duration::from_millis(500),
-        ..ProducerConfig::default()
-    };
-    let producer = Producer::new(&client(&context, &runtime, "altered", REQUEST), config);
+    let client = client(&context, &runtime, "altered", REQUEST);
+    let producer = Producer::new(&client, small_batches());
 
     while !context.progress.is_over() {
         let key = random.below(KEYS).to_be_bytes().to_vec();

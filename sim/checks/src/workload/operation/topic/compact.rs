@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use milena_client::{
-    Acks, Client, ClientError, FetchOptions, NewTopic, Producer, ProducerConfig, ProducerRecord,
+    Acks, Client, ClientError, FetchOptions, Producer, ProducerConfig, ProducerRecord,
 };
 use milena_runtime::{Lane, Runtime};
-use milena_types::{ErrorCode, Offset};
+use milena_types::Offset;
 use milena_world::{Salt, Stream};
 
 use crate::observation::Observation;
@@ -16,7 +16,8 @@ use crate::plan::act::COMPACT;
 use crate::plan::topics::COMPACTED;
 use crate::plan::typed::arguments;
 use crate::workload::operation::{Operation, performed_by};
-use crate::workload::{BROKERS_CHOICE, RunContext, client};
+use crate::workload::requests::{ensure_topic, new_topic};
+use crate::workload::{RunContext, client};
 
 /// The number of its producer, which no producer of a plan has.
 const SENDER: u16 = u16::MAX;
@@ -84,36 +85,45 @@ async fn create_topic(context: &RunContext, runtime: &Runtime, args: CompactArgs
     let name = Plan::topic_name(COMPACTED.topic);
     let client = client(context, runtime, "keyed-admin", REQUEST);
 
-    let segment_bytes = args.segment_bytes.max(1);
-    let dirty_ratio = format!("0.{:02}", args.dirty.min(99));
-    let mut new = NewTopic::new(&name, 1, BROKERS_CHOICE);
-    new.configs = [
-        ("cleanup.policy", "compact".to_owned()),
-        ("internal.segment.bytes", segment_bytes.to_string()),
-        ("delete.retention.ms", args.retention_ms.to_string()),
-        ("min.cleanable.dirty.ratio", dirty_ratio),
-    ]
-    .map(|(key, value)| (key.to_owned(), value))
-    .into();
+    let settings: [(&str, &str); 4] = [
+        ("cleanup.policy", "compact"),
+        (
+            "internal.segment.bytes",
+            &args.segment_bytes.max(1).to_string(),
+        ),
+        ("delete.retention.ms", &args.retention_ms.to_string()),
+        (
+            "min.cleanable.dirty.ratio",
+            &format!("0.{:02}", args.dirty.min(99)),
+        ),
+    ];
+    let new = new_topic(&name, 1, &settings);
 
-    loop {
-        let created = client
-            .create_topics(std::slice::from_ref(&new))
-            .await
-            .unwrap_or_default();
-        match created.into_iter().next().map(|created| created.result) {
-            Some(Ok(id)) => {
-                if !id.is_zero() {
-                    context.observe(&Observation::TopicMade {
-                        topic: COMPACTED.topic,
-                        id,
-                    });
-                }
-                return;
-            }
-            Some(Err(error)) if error.code() == Some(ErrorCode::TopicAlreadyExists) => return,
-            _ => runtime.sleep(AGAIN).await,
+    let id = loop {
+        match ensure_topic(&client, &new).await {
+            Some(id) => break id,
+            None => runtime.sleep(AGAIN).await,
         }
+    };
+    if !id.is_zero() {
+        let topic = COMPACTED.topic;
+        context.observe(&Observation::TopicMade { topic, id });
+    }
+}
+
+/// The settings of an idempotent producer whose batches hold a few records.
+pub(super) fn small_batches() -> ProducerConfig {
+    ProducerConfig {
+        acks: Acks::All,
+        idempotent: true,
+        max_in_flight: 5,
+        batch_bytes: 300,
+        max_block: Duration::from_secs(5),
+        delivery_timeout: Duration::from_secs(20),
+        request_timeout: REQUEST,
+        retry_backoff: Duration::from_millis(20),
+        retry_backoff_max: Duration::from_millis(500),
+        ..ProducerConfig::default()
     }
 }
 
@@ -121,17 +131,9 @@ async fn write(context: &RunContext, runtime: &Runtime, args: CompactArgs) {
     let plan = context.cluster.plan();
     let mut random = Stream::new(plan.seed, Salt::Workload, "keyed");
     let config = ProducerConfig {
-        acks: Acks::All,
-        idempotent: true,
-        max_in_flight: 5,
-        batch_bytes: 300,
         linger: Duration::from_millis(random.below(2)),
-        max_block: Duration::from_secs(5),
         delivery_timeout: Duration::from_millis(args.delivery_ms),
-        request_timeout: REQUEST,
-        retry_backoff: Duration::from_millis(20),
-        retry_backoff_max: Duration::from_millis(500),
-        ..ProducerConfig::default()
+        ..small_batches()
     };
     let producer = Producer::new(&client(context, runtime, "keyed", REQUEST), config);
 

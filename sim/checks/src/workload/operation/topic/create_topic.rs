@@ -3,14 +3,14 @@
 
 use std::time::Duration;
 
-use milena_client::NewTopic;
 use milena_runtime::Runtime;
 
 use crate::observation::Observation;
 use crate::plan::topics::UNUSED_TOPICS;
 use crate::plan::typed::arguments;
 use crate::workload::operation::{Operation, performed_by};
-use crate::workload::{BROKERS_CHOICE, RunContext, client};
+use crate::workload::requests::{create_topic, new_topic};
+use crate::workload::{RunContext, client};
 
 /// The most unused topics.
 const UNUSED_TOPICS_MAX: u64 = 20;
@@ -45,14 +45,10 @@ async fn run(context: RunContext, runtime: Runtime, args: CreateTopicArgs) {
     let topic = UNUSED_TOPICS + args.number;
     let name = crate::plan::Plan::topic_name(topic);
     let client = client(&context, &runtime, "bystander", REQUEST);
-    let new = NewTopic::new(&name, args.partitions, BROKERS_CHOICE);
-    let Ok(created) = client.create_topics(&[new]).await else {
-        return;
-    };
+    let new = new_topic(&name, args.partitions, &[]);
 
     // a topic without an id existed before, and was reported by another client
-    if let Some(created) = created.into_iter().next()
-        && let Ok(id) = created.result
+    if let Ok(id) = create_topic(&client, &new).await
         && !id.is_zero()
     {
         context.observe(&Observation::TopicMade { topic, id });

@@ -7,12 +7,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_runtime::Runtime;
-use milena_types::{Offset, TopicId};
+use milena_types::Offset;
 use milena_world::{DiskControl, DiskEffect, DiskFault, DiskOp, FileKind};
 
-use super::recreate_topic::{RecreatedTopic, RunEnded};
+use super::recreate_topic::RecreatedTopic;
 use crate::observation::Observation;
-use crate::plan::PlanPartition;
 use crate::plan::topics::{CLEANED_TOPICS, CLEANED_TOPICS_MAX, cleaned_partitions};
 use crate::plan::typed::{arguments, words};
 use crate::workload::operation::{Operation, performed_by};
@@ -82,32 +81,20 @@ words! {
 
 async fn run(context: RunContext, runtime: Runtime, args: DeleteCleanedArgs) {
     // it ends early with the run
-    let _ = delete(&context, &runtime, args).await;
+    delete(&context, &runtime, args).await;
 }
 
-/// A topic that is deleted and created again.
-struct Topic {
-    tp: PlanPartition,
-    client: RecreatedTopic,
-    id: TopicId,
-}
-
-async fn delete(
-    context: &RunContext,
-    runtime: &Runtime,
-    args: DeleteCleanedArgs,
-) -> Result<(), RunEnded> {
+async fn delete(context: &RunContext, runtime: &Runtime, args: DeleteCleanedArgs) -> Option<()> {
     let mut topics = Vec::new();
     for tp in cleaned_partitions().take(args.topics as usize) {
-        let mut client = RecreatedTopic::new(context, runtime, tp.topic, true);
-        client.init_producer_id().await?;
-        let id = client.create().await?;
-        topics.push(Topic { tp, client, id });
+        let mut topic = RecreatedTopic::new(context, runtime, tp, true).await?;
+        topic.create().await?;
+        topics.push(topic);
     }
 
     for sequence in 0..BATCHES {
         for topic in &mut topics {
-            topic.client.write(topic.id, sequence).await?;
+            topic.write(sequence).await?;
         }
     }
 
@@ -135,16 +122,16 @@ async fn delete(
     }
 
     for topic in &mut topics {
-        topic.client.delete(topic.id).await?;
+        topic.delete().await?;
     }
 
     for topic in &mut topics {
-        let id = topic.client.create().await?;
-        topic.client.write(id, 0).await?;
-        topic.client.read(id).await;
+        topic.create().await?;
+        topic.write(0).await?;
+        topic.read().await;
     }
 
-    Ok(())
+    Some(())
 }
 
 /// Writes to the topics until a cleaner is in the slow operation on one of them. Returns whether
@@ -153,8 +140,8 @@ async fn until_cleaning(
     context: &RunContext,
     args: DeleteCleanedArgs,
     slow: Duration,
-    topics: &mut [Topic],
-) -> Result<bool, RunEnded> {
+    topics: &mut [RecreatedTopic],
+) -> Option<bool> {
     let world = &context.cluster.world;
     let op = match args.op {
         SlowOp::Open => DiskOp::Open,
@@ -180,7 +167,7 @@ async fn until_cleaning(
     for sequence in BATCHES..BATCHES + 2 {
         for topic in topics.iter_mut() {
             if !is_cleaning() {
-                topic.client.write(topic.id, sequence).await?;
+                topic.write(sequence).await?;
             }
         }
     }
@@ -190,5 +177,5 @@ async fn until_cleaning(
         world.sleep(POLL_INTERVAL).await;
     }
 
-    Ok(is_cleaning() && !context.cluster.is_healed())
+    Some(is_cleaning() && !context.cluster.is_healed())
 }

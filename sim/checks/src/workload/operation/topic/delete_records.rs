@@ -5,17 +5,12 @@ use std::time::Duration;
 
 use milena_client::OffsetSpec;
 use milena_runtime::Runtime;
-use milena_types::{ErrorCode, Offset};
-use milena_wire::Str;
-use milena_wire::messages::delete_records_request::{
-    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
-};
 
 use crate::observation::Observation;
-use crate::plan::PlanPartition;
 use crate::plan::typed::arguments;
 use crate::workload::operation::{Operation, performed_by};
 use crate::workload::read::latest;
+use crate::workload::requests::Partition;
 use crate::workload::{RunContext, client, leader};
 
 /// The time limit of a request.
@@ -63,41 +58,15 @@ async fn run(context: RunContext, runtime: Runtime, args: DeleteRecordsArgs) {
     let to = first.plus(end.since(first).saturating_mul(args.percent) / ALL);
     context.observe(&Observation::DeleteAsked { tp, to });
     context.progress.delete(tp, to);
-    if delete(&context, &client, tp, to).await.is_some() {
+
+    let request = Partition::from(tp).delete_records(to.get(), REQUEST.as_millis() as i32);
+    if let Some(connection) = leader(&context, &client, tp).await
+        && let Ok(reply) = connection.call(&request).await
+        && let Some(answer) = reply.topics.first().and_then(|one| one.partitions.first())
+        && answer.error_code == 0
+    {
         context.observe(&Observation::Did {
             what: "delete-records",
         });
     }
-}
-
-/// Sends the request once. `None` unless it succeeds.
-async fn delete(
-    context: &RunContext,
-    client: &milena_client::Client,
-    tp: PlanPartition,
-    to: Offset,
-) -> Option<()> {
-    let partition = DeleteRecordsPartition {
-        partition_index: tp.index().get(),
-        offset: to.get(),
-        ..Default::default()
-    };
-    let topic = DeleteRecordsTopic {
-        name: Str::from(&tp.topic()),
-        partitions: vec![partition],
-        ..Default::default()
-    };
-    let request = DeleteRecordsRequest {
-        topics: vec![topic],
-        timeout_ms: REQUEST.as_millis() as i32,
-        ..Default::default()
-    };
-
-    let reply = leader(context, client, tp)
-        .await?
-        .call(&request)
-        .await
-        .ok()?;
-    let found = reply.topics.first()?.partitions.first()?;
-    (found.error_code == ErrorCode::None.code()).then_some(())
 }

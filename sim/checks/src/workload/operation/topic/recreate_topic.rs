@@ -5,34 +5,40 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use milena_batch::{Batch, BatchBuilder, Codecs, Compression, Limits};
-use milena_client::{Client, ClientError, FetchOptions, Isolation, NewTopic, OffsetSpec};
+use milena_batch::{Batch, Codecs, Limits};
+use milena_client::{Client, ClientError, FetchOptions, Isolation, OffsetSpec};
 use milena_runtime::Runtime;
-use milena_types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Sequence, TopicId, TopicName};
-use milena_wire::Records;
-use milena_wire::messages::delete_topics_request::{DeleteTopicState, DeleteTopicsRequest};
-use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
-use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
-use milena_wire::messages::produce_request::{
-    PartitionProduceData, ProduceRequest, TopicProduceData,
-};
+use milena_types::{ErrorCode, Offset, TopicId};
+use milena_wire::{Records, Request};
 
 use crate::observation::{Observation, OfId, Payload, RecordId};
+use crate::plan::PlanPartition;
 use crate::plan::act::{RECREATE_TOPIC, reborn};
 use crate::plan::topics::RECREATED_TOPICS;
 use crate::plan::typed::arguments;
-use crate::plan::{Plan, PlanPartition};
 use crate::workload::operation::{Operation, performed_by};
-use crate::workload::{BROKERS_CHOICE, RunContext, client, leader};
+use crate::workload::requests::{
+    Partition, Sender, create_topic, delete_topic, fetched, init_producer, new_topic, produced,
+};
+use crate::workload::{RunContext, call_any_broker, client, leader};
 
 /// The time limit of a request.
-const REQUEST: Duration = Duration::from_secs(3);
+const REQUEST_MS: i32 = 3_000;
+const REQUEST: Duration = Duration::from_millis(REQUEST_MS as u64);
 /// How long to wait before a retry.
 const AGAIN: Duration = Duration::from_millis(50);
 /// Bytes of filler in a value.
 const FILLER: usize = 40;
 /// The size of a fetch, which is more than a topic has.
 const FETCH_BYTES: i32 = 1_000_000;
+/// The settings of a compacted topic. With `delete`, records can be deleted by request. Retention by
+/// time would meet jumps of the clock.
+const COMPACTED: &[(&str, &str)] = &[
+    ("cleanup.policy", "compact,delete"),
+    ("retention.ms", "-1"),
+    ("internal.segment.bytes", "300"),
+    ("min.cleanable.dirty.ratio", "0"),
+];
 
 /// The operation.
 pub(crate) const OPERATION: Operation = Operation {
@@ -65,84 +71,161 @@ arguments! {
 }
 
 async fn run(context: RunContext, runtime: Runtime, args: RecreateTopicArgs) {
-    let topic = RECREATED_TOPICS + args.number;
-    let mut work = RecreatedTopic::new(&context, &runtime, topic, args.compacted);
+    let tp = PlanPartition {
+        topic: RECREATED_TOPICS + args.number,
+        partition: 0,
+    };
     // it ends early with the run
-    let _ = work.live(args.lives, args.batches, args.pause_us).await;
+    if let Some(topic) = RecreatedTopic::new(&context, &runtime, tp, args.compacted).await {
+        topic.live(args).await;
+    }
 }
 
-/// The run is over.
-pub(super) struct RunEnded;
-
-/// The client of all topics with one name.
+/// The client of all topics with one name. A step is repeated until it succeeds, and gives `None` if
+/// the run is over first.
 pub(super) struct RecreatedTopic {
     context: RunContext,
     runtime: Runtime,
     client: Client,
-    topic: u16,
+    pub(super) tp: PlanPartition,
     /// Whether the topic is compacted. No two records have the same key, so that none is removed.
     is_compacted: bool,
-    producer: ProducerId,
-    /// The id of the deleted topic.
+    producer: Sender,
+    /// The id of the topic that was created last, and of the one that was deleted last.
+    id: TopicId,
     old: Option<TopicId>,
     /// The number of records sent to all topics of this name.
     sent: u64,
 }
 
 impl RecreatedTopic {
-    pub(super) fn new(
+    /// Gets a producer id.
+    pub(super) async fn new(
         context: &RunContext,
         runtime: &Runtime,
-        topic: u16,
+        tp: PlanPartition,
         is_compacted: bool,
-    ) -> RecreatedTopic {
-        RecreatedTopic {
+    ) -> Option<RecreatedTopic> {
+        let mut topic = RecreatedTopic {
             client: client(context, runtime, "reborn", REQUEST),
             context: context.clone(),
             runtime: runtime.clone(),
-            topic,
+            tp,
             is_compacted,
-            producer: ProducerId(-1),
+            producer: Sender::default(),
+            id: TopicId::ZERO,
             old: None,
             sent: 0,
+        };
+
+        loop {
+            topic.again().await?;
+            let reply = call_any_broker(&topic.client, &init_producer(None, 60_000)).await;
+            if let Some(reply) = reply.filter(|reply| reply.error_code == 0) {
+                topic.producer.id = reply.producer_id;
+                return Some(topic);
+            }
         }
     }
 
-    async fn live(&mut self, lives: u64, batches: u64, pause_us: u64) -> Result<(), RunEnded> {
-        self.init_producer_id().await?;
-        for life in 0..lives {
-            let id = self.create().await?;
-            self.access_deleted(batches as i32).await;
+    async fn live(mut self, args: RecreateTopicArgs) -> Option<()> {
+        let batches = args.batches as i32;
+        for life in 0..args.lives {
+            self.create().await?;
+            self.access_deleted(batches).await;
 
             for sequence in 0..batches {
-                self.write(id, sequence as i32).await?;
-                self.runtime.sleep(Duration::from_micros(pause_us)).await;
+                self.write(sequence).await?;
+                self.runtime
+                    .sleep(Duration::from_micros(args.pause_us))
+                    .await;
             }
 
-            self.read(id).await;
-            self.access_deleted(batches as i32).await;
+            self.read().await;
+            self.access_deleted(batches).await;
 
             if life > 0 {
-                self.context.observe(&Observation::Did {
-                    what: "recreate-topic",
-                });
+                let what = RECREATE_TOPIC;
+                self.context.observe(&Observation::Did { what });
             }
-
-            if life + 1 < lives {
-                self.delete(id).await?;
+            if life + 1 < args.lives {
+                self.delete().await?;
             }
         }
+        Some(())
+    }
 
-        Ok(())
+    /// Creates the topic, which must have a new id.
+    pub(super) async fn create(&mut self) -> Option<()> {
+        let settings = if self.is_compacted { COMPACTED } else { &[] };
+        let new = new_topic(&self.tp.topic_name(), 1, settings);
+
+        loop {
+            self.again().await?;
+            let id = match create_topic(&self.client, &new).await {
+                Ok(id) if !id.is_zero() => Some(id),
+                // An earlier attempt without a reply may have created it.
+                _ => id_of(&self.client, self.tp).await.ok().flatten(),
+            };
+
+            if let Some(id) = id.filter(|id| !id.is_zero() && Some(*id) != self.old) {
+                let topic = self.tp.topic;
+                self.context.observe(&Observation::TopicMade { topic, id });
+                self.id = id;
+                return Some(());
+            }
+        }
+    }
+
+    /// Writes one record.
+    pub(super) async fn write(&mut self, sequence: i32) -> Option<()> {
+        let record = self.new_record(self.id);
+        loop {
+            self.again().await?;
+            if self.produce(self.id, record, sequence).await.is_some() {
+                return Some(());
+            }
+        }
+    }
+
+    /// Tries once to read all records.
+    pub(super) async fn read(&self) {
+        self.fetch(self.id).await;
+    }
+
+    pub(super) async fn delete(&mut self) -> Option<()> {
+        self.report(self.id, self.context.judge.tick(), OfId::DeleteAsked);
+        loop {
+            self.again().await?;
+            let reply = call_any_broker(&self.client, &delete_topic(self.id, REQUEST_MS)).await;
+            let code =
+                reply.and_then(|reply| ErrorCode::from_wire(reply.responses.first()?.error_code));
+
+            // the id is unknown if an earlier attempt without a reply deleted it
+            if matches!(code, Some(ErrorCode::None | ErrorCode::UnknownTopicId)) {
+                self.report(self.id, self.context.judge.tick(), OfId::Deleted);
+                self.old = Some(self.id);
+                return Some(());
+            }
+        }
+    }
+
+    /// Writes to and reads from the deleted topic, which must fail.
+    async fn access_deleted(&mut self, sequence: i32) {
+        if let Some(old) = self.old {
+            let record = self.new_record(old);
+            self.produce(old, record, sequence).await;
+            self.fetch(old).await;
+        }
     }
 
     /// A pause before the next attempt, unless the run is over.
-    async fn again(&self) -> Result<(), RunEnded> {
+    async fn again(&self) -> Option<()> {
         if self.context.progress.is_over() {
-            return Err(RunEnded);
+            return None;
         }
         self.runtime.sleep(AGAIN).await;
-        Ok(())
+        Some(())
     }
 
     fn report(&self, id: TopicId, asked: u64, what: OfId) {
@@ -150,272 +233,71 @@ impl RecreatedTopic {
             .observe(&Observation::Reborn { id, asked, what });
     }
 
-    pub(super) async fn init_producer_id(&mut self) -> Result<(), RunEnded> {
-        let request = InitProducerIdRequest {
-            transactional_id: None,
-            transaction_timeout_ms: 60_000,
-            producer_id: -1,
-            producer_epoch: -1,
-            ..Default::default()
-        };
-
-        loop {
-            self.again().await?;
-            let Ok(connection) = self.client.any_connection().await else {
-                continue;
-            };
-            let Ok(reply) = connection.call(&request).await else {
-                continue;
-            };
-            if reply.error_code == ErrorCode::None.code() {
-                self.producer = ProducerId(reply.producer_id);
-                return Ok(());
-            }
-        }
-    }
-
-    /// Creates the topic, which must have a new id.
-    pub(super) async fn create(&self) -> Result<TopicId, RunEnded> {
-        let name = Plan::topic_name(self.topic);
-        let topic = TopicName::new(&name).expect("a plan's topics have legal names");
-
-        let mut new = NewTopic::new(&name, 1, BROKERS_CHOICE);
-        if self.is_compacted {
-            let configs = [
-                // with `delete`, records can be deleted by request; retention by time would meet
-                // jumps of the clock
-                ("cleanup.policy", "compact,delete"),
-                ("retention.ms", "-1"),
-                ("internal.segment.bytes", "300"),
-                ("min.cleanable.dirty.ratio", "0"),
-            ];
-            new.configs = configs
-                .map(|(key, value)| (key.to_owned(), value.to_owned()))
-                .into();
-        }
-
-        loop {
-            self.again().await?;
-            let created = self
-                .client
-                .create_topics(std::slice::from_ref(&new))
-                .await
-                .unwrap_or_default();
-            let id = match created.into_iter().next().map(|created| created.result) {
-                Some(Ok(id)) if !id.is_zero() => id,
-                // An earlier attempt without a reply may have created it.
-                _ => {
-                    let shown = self
-                        .client
-                        .describe_topics(std::slice::from_ref(&topic))
-                        .await;
-                    let Ok(shown) = shown else { continue };
-                    let Some(described) = shown.topics.get(&topic) else {
-                        continue;
-                    };
-                    described.id
-                }
-            };
-
-            if !id.is_zero() && Some(id) != self.old {
-                self.context.observe(&Observation::TopicMade {
-                    topic: self.topic,
-                    id,
-                });
-                return Ok(id);
-            }
-        }
-    }
-
-    /// Writes one record, with retries until it is acknowledged.
-    pub(super) async fn write(&mut self, id: TopicId, sequence: i32) -> Result<(), RunEnded> {
+    /// Reports a record that it is about to send to the topic `id`.
+    fn new_record(&mut self, id: TopicId) -> RecordId {
         let record = RecordId {
-            producer: self.topic,
+            producer: self.tp.topic,
             number: self.sent,
         };
         self.sent += 1;
         self.report(id, self.context.judge.tick(), OfId::Sent(record));
-
-        loop {
-            self.again().await?;
-            if self.produce(id, record, sequence).await {
-                return Ok(());
-            }
-        }
+        record
     }
 
-    /// Sends one request. Returns whether it was acknowledged.
-    async fn produce(&self, id: TopicId, record: RecordId, sequence: i32) -> bool {
+    /// Sends `record` once. `None` unless it is acknowledged.
+    async fn produce(&self, id: TopicId, record: RecordId, sequence: i32) -> Option<()> {
+        let key = record.number.to_be_bytes();
         let payload = Payload {
             record,
-            tp: partition_of(self.topic),
+            tp: self.tp,
         };
-        let mut batch = BatchBuilder::new(Compression::None).producer(
-            self.producer,
-            ProducerEpoch(0),
-            Sequence(sequence),
-        );
+        let mut batch = self.producer.batch(sequence);
         let now = self.runtime.clock.wall();
-        batch.append(
-            now,
-            Some(&record.number.to_be_bytes()),
-            Some(&payload.encode(FILLER)),
-            &[],
-        );
-
-        let records = Some(Records::from(batch.build(Offset::ZERO)));
-        let partition = PartitionProduceData {
-            index: 0,
-            records,
-            ..Default::default()
-        };
-        let topic = TopicProduceData {
-            topic_id: id,
-            partition_data: vec![partition],
-            ..Default::default()
-        };
-        let request = ProduceRequest {
-            acks: -1,
-            timeout_ms: REQUEST.as_millis() as i32,
-            topic_data: vec![topic],
-            ..Default::default()
-        };
+        batch.append(now, Some(&key), Some(&payload.encode(FILLER)), &[]);
+        let request = Partition::by_id(id, 0).produce(&[batch.build(Offset::ZERO)], REQUEST_MS);
 
         let asked = self.context.judge.tick();
-        let connection = leader(&self.context, &self.client, partition_of(self.topic)).await;
-        let Some(connection) = connection else {
-            return false;
-        };
-        let Ok(reply) = connection.call(&request).await else {
-            return false;
-        };
-
-        let answers = reply
-            .responses
-            .first()
-            .and_then(|topic| topic.partition_responses.first());
-        let Some(answer) = answers else { return false };
-
-        let code = ErrorCode::from_wire(answer.error_code);
-        match code {
-            Some(ErrorCode::None) => {
+        let answer = produced(self.ask_leader(&request).await?)?;
+        match ErrorCode::from_wire(answer.error_code)? {
+            ErrorCode::None => {
                 self.report(id, asked, OfId::Acked(record, Offset(answer.base_offset)));
-                true
+                Some(())
             }
-            Some(
-                code @ (ErrorCode::OutOfOrderSequenceNumber | ErrorCode::DuplicateSequenceNumber),
-            ) => {
+            code @ (ErrorCode::OutOfOrderSequenceNumber | ErrorCode::DuplicateSequenceNumber) => {
                 self.report(id, asked, OfId::Refused(record, code));
-                false
+                None
             }
-            _ => false,
+            _ => None,
         }
     }
 
-    /// Reads all records of a topic id.
-    pub(super) async fn read(&self, id: TopicId) {
-        let partition = FetchPartition {
-            current_leader_epoch: -1,
-            partition_max_bytes: FETCH_BYTES,
-            ..Default::default()
-        };
-        let topic = FetchTopic {
-            topic_id: id,
-            partitions: vec![partition],
-            ..Default::default()
-        };
-        let request = FetchRequest {
-            max_bytes: FETCH_BYTES,
-            session_epoch: -1,
-            topics: vec![topic],
-            ..Default::default()
-        };
+    async fn fetch(&self, id: TopicId) -> Option<()> {
+        let mut request = Partition::by_id(id, 0).fetch(0, FETCH_BYTES);
+        request.max_bytes = FETCH_BYTES;
 
         let asked = self.context.judge.tick();
-        let connection = leader(&self.context, &self.client, partition_of(self.topic)).await;
-        let Some(connection) = connection else { return };
-        let Ok(reply) = connection.call(&request).await else {
-            return;
-        };
-
-        let mut partitions = reply
-            .responses
-            .into_iter()
-            .flat_map(|topic| topic.partitions);
-        let Some(found) = partitions.next() else {
-            return;
-        };
-        if found.error_code != ErrorCode::None.code() {
-            return;
-        }
-
-        let bytes = found
-            .records
-            .and_then(Records::into_bytes)
-            .unwrap_or_default();
+        let found = fetched(self.ask_leader(&request).await?).filter(|one| one.error_code == 0)?;
+        let bytes = found.records.and_then(Records::into_bytes);
         let read = OfId::Read {
-            records: records(bytes),
+            records: records(bytes.unwrap_or_default()),
             end: Offset(found.high_watermark),
             is_all: false,
         };
         self.report(id, asked, read);
+        Some(())
     }
 
-    /// Writes to and reads from the deleted topic, which must fail.
-    async fn access_deleted(&mut self, sequence: i32) {
-        if let Some(old) = self.old {
-            let record = RecordId {
-                producer: self.topic,
-                number: self.sent,
-            };
-            self.sent += 1;
-            self.report(old, self.context.judge.tick(), OfId::Sent(record));
-            let _ = self.produce(old, record, sequence).await;
-            self.read(old).await;
-        }
-    }
-
-    pub(super) async fn delete(&mut self, id: TopicId) -> Result<(), RunEnded> {
-        let topic = DeleteTopicState {
-            topic_id: id,
-            ..Default::default()
-        };
-        let request = DeleteTopicsRequest {
-            topics: vec![topic],
-            timeout_ms: REQUEST.as_millis() as i32,
-            ..Default::default()
-        };
-
-        self.report(id, self.context.judge.tick(), OfId::DeleteAsked);
-
-        loop {
-            self.again().await?;
-            let Ok(connection) = self.client.any_connection().await else {
-                continue;
-            };
-            let Ok(reply) = connection.call(&request).await else {
-                continue;
-            };
-
-            let code = reply
-                .responses
-                .first()
-                .and_then(|topic| ErrorCode::from_wire(topic.error_code));
-
-            // the id is unknown if an earlier attempt without a reply deleted it
-            if matches!(code, Some(ErrorCode::None | ErrorCode::UnknownTopicId)) {
-                self.report(id, self.context.judge.tick(), OfId::Deleted);
-                self.old = Some(id);
-                return Ok(());
-            }
-        }
+    async fn ask_leader<R: Request>(&self, request: &R) -> Option<R::Response> {
+        let connection = leader(&self.context, &self.client, self.tp).await?;
+        connection.call(request).await.ok()
     }
 }
 
-fn partition_of(topic: u16) -> PlanPartition {
-    PlanPartition {
-        topic,
-        partition: 0,
+/// The id of the topic of `tp`, if it exists.
+async fn id_of(client: &Client, tp: PlanPartition) -> Result<Option<TopicId>, ClientError> {
+    match client.describe_topics(&[tp.topic()]).await {
+        Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Ok(None),
+        shown => Ok(shown?.topics.get(&tp.topic()).map(|topic| topic.id)),
     }
 }
 
@@ -425,12 +307,8 @@ pub(crate) async fn read_lives(context: &RunContext, client: &Client) -> Result<
     for (tp, _) in plan.acts.iter().filter_map(reborn) {
         let topic = tp.topic();
         let partition = tp.index();
-        let shown = match client.describe_topics(std::slice::from_ref(&topic)).await {
-            // the topic was deleted at the end, or never created
-            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => continue,
-            shown => shown?,
-        };
-        let Some(id) = shown.topics.get(&topic).map(|topic| topic.id) else {
+        // the topic may have been deleted at the end, or never created
+        let Some(id) = id_of(client, tp).await? else {
             continue;
         };
 

@@ -4,16 +4,16 @@
 
 use milena_runtime::Runtime;
 use milena_types::Sequence;
-use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 
 use crate::observation::OfTransaction;
 use crate::plan::limits::Limit;
 use crate::plan::transactions::{KEYED, RESEND};
 use crate::plan::typed::arguments;
+use crate::workload::RunContext;
 use crate::workload::operation::{Operation, performed_by};
-use crate::workload::transaction::wire::{Batch, Sender};
+use crate::workload::requests::{Sender, new_producer};
+use crate::workload::transaction::wire::Batch;
 use crate::workload::transaction::{AGAIN, Actor};
-use crate::workload::{RunContext, call_any_broker};
 
 /// How many records the second producer writes in between.
 const BETWEEN: i32 = 5;
@@ -64,18 +64,7 @@ async fn run(actor: &Actor, pause_us: u64) -> Option<()> {
 }
 
 async fn sender(actor: &Actor) -> Option<Sender> {
-    let request = InitProducerIdRequest {
-        transactional_id: None,
-        ..Default::default()
-    };
-
-    let reply = call_any_broker(&actor.client, &request).await?;
-    (reply.error_code == 0).then_some(Sender {
-        transactional_id: None,
-        id: reply.producer_id,
-        epoch: reply.producer_epoch,
-        raises_epoch: false,
-    })
+    new_producer(&actor.client.any_connection().await.ok()?).await
 }
 
 /// Writes a record. For the oracles, it is a transaction that is committed by sending it.
@@ -86,7 +75,7 @@ async fn write(actor: &Actor, sender: &Sender, number: i32) -> Option<Batch> {
     let sequence = first.plus(number).get();
 
     let transaction = actor.begin("an idempotent producer");
-    let batch = sender.batch(actor, transaction, KEYED, sequence);
+    let batch = Batch::new(actor, sender, transaction, KEYED, sequence);
     actor.report(OfTransaction::Committing(transaction));
     batch.deliver(actor).await?;
     actor.report(OfTransaction::Committed(transaction));

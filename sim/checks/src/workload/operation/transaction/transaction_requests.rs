@@ -9,16 +9,9 @@ use std::collections::BTreeMap;
 use milena_rpc::RpcClient;
 use milena_runtime::Runtime;
 use milena_types::{ErrorCode, NodeId};
-use milena_wire::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
-use milena_wire::messages::add_partitions_to_txn_request::{
-    AddPartitionsToTxnRequest, AddPartitionsToTxnTopic,
-};
 use milena_wire::messages::end_txn_request::EndTxnRequest;
 use milena_wire::messages::find_coordinator_request::FindCoordinatorRequest;
-use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
-use milena_wire::messages::txn_offset_commit_request::{
-    TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
-};
+use milena_wire::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
 use milena_wire::messages::write_txn_markers_request::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
 };
@@ -29,7 +22,8 @@ use crate::plan::PlanPartition;
 use crate::plan::transactions::{OUTPUT, REQUESTS};
 use crate::plan::typed::arguments;
 use crate::workload::operation::{Operation, performed_by};
-use crate::workload::transaction::wire::Sender;
+use crate::workload::requests::{Identity, Partition, Sender, init_producer};
+use crate::workload::transaction::wire::Batch;
 use crate::workload::transaction::{AGAIN, Actor, named};
 use crate::workload::{GROUP_KEY, RunContext, TRANSACTION_KEY, leader};
 
@@ -52,12 +46,14 @@ arguments! {
 async fn run(context: RunContext, runtime: Runtime, args: RequestsArgs) {
     let actor = Actor::new(&context, &runtime);
     let mut producer = Producer {
-        id: Str::from(format!("w{}", actor.number)),
+        sender: Sender {
+            transactional_id: Some(format!("w{}", actor.number).into()),
+            raises_epoch: args.version >= 2,
+            ..Sender::default()
+        },
         late: Actor::new(&context, &runtime),
         actor,
-        raises_epoch: args.version >= 2,
-        timeout_ms: args.timeout_ms,
-        pause_us: args.pause_us,
+        args,
         coordinator: None,
         is_unanswered: false,
     };
@@ -72,10 +68,8 @@ struct Producer {
     actor: Actor,
     /// Has the connections for late requests.
     late: Actor,
-    id: Str,
-    raises_epoch: bool,
-    timeout_ms: i32,
-    pause_us: u64,
+    sender: Sender,
+    args: RequestsArgs,
     coordinator: Option<RpcClient>,
     /// Whether a request to the coordinator may still be on its way.
     is_unanswered: bool,
@@ -94,24 +88,24 @@ struct Ended {
 impl Producer {
     /// Runs transactions until it needs InitProducerId again.
     async fn run(&mut self) -> Option<()> {
-        let mut sender = self.init().await?;
+        self.init().await?;
         let mut sequences = Sequences::new();
         let mut last = None;
         loop {
             let transaction = self.begin(&self.actor);
             for tp in self.actor.some_partitions() {
-                if !self.raises_epoch {
-                    self.add(&sender, tp).await?;
+                if !self.sender.raises_epoch {
+                    self.add(tp).await?;
                 }
 
                 let sequence = sequences.entry(tp).or_default();
-                let batch = sender.batch(&self.actor, transaction, tp, *sequence);
+                let batch = Batch::new(&self.actor, &self.sender, transaction, tp, *sequence);
                 batch.deliver(&self.actor).await?;
                 *sequence += 1;
             }
 
             if self.actor.one_in(4) {
-                self.commit_offset(&sender).await?;
+                self.commit_offset().await?;
             }
 
             if let Some(last) = last.take()
@@ -120,11 +114,11 @@ impl Producer {
                 self.arrive_late(&last).await;
             }
 
-            self.actor.pause(self.pause_us).await;
-            let (end, next) = self.end(&sender, transaction).await?;
+            self.actor.pause(self.args.pause_us).await;
+            let sender = self.sender.clone();
+            let end = self.end(transaction).await?;
 
-            if self.raises_epoch {
-                let sender = std::mem::replace(&mut sender, next);
+            if self.sender.raises_epoch {
                 last = Some(Ended {
                     sender,
                     end,
@@ -139,52 +133,32 @@ impl Producer {
             }
 
             if self.actor.one_in(2) {
-                self.actor.pause(self.pause_us * 2).await;
+                self.actor.pause(self.args.pause_us * 2).await;
             }
         }
     }
 
     /// Reports a new transaction of `actor`, and returns its number.
     fn begin(&self, actor: &Actor) -> u64 {
-        let transaction = actor.begin(&self.id);
-        if !self.raises_epoch && actor.context.cluster.plan().has_late_requests() {
+        let transaction = actor.begin(&self.sender.name());
+        if !self.sender.raises_epoch && actor.context.cluster.plan().has_late_requests() {
             actor.report(OfTransaction::Unprotected(transaction));
         }
         transaction
     }
 
-    async fn init(&mut self) -> Option<Sender> {
-        let transactional_id = Some(self.id.clone());
-        let request = InitProducerIdRequest {
-            transactional_id: transactional_id.clone(),
-            transaction_timeout_ms: self.timeout_ms,
-            ..Default::default()
-        };
-        let reply = self.call(4, &request, |reply| reply.error_code).await?;
+    async fn init(&mut self) -> Option<()> {
+        let request = init_producer(Some(self.sender.name()), self.args.timeout_ms);
+        let reply = self.call(&request, |reply| reply.error_code).await?;
         self.is_unanswered = false;
-        Some(Sender {
-            transactional_id,
-            id: reply.producer_id,
-            epoch: reply.producer_epoch,
-            raises_epoch: self.raises_epoch,
-        })
+        self.sender.id = reply.producer_id;
+        self.sender.epoch = reply.producer_epoch;
+        Some(())
     }
 
-    async fn add(&mut self, sender: &Sender, tp: PlanPartition) -> Option<()> {
-        let name = Str::from(&tp.topic());
-        let partitions = vec![tp.index().get()];
-        let request = AddPartitionsToTxnRequest {
-            v3_and_below_transactional_id: self.id.clone(),
-            v3_and_below_producer_id: sender.id,
-            v3_and_below_producer_epoch: sender.epoch,
-            v3_and_below_topics: vec![AddPartitionsToTxnTopic {
-                name,
-                partitions,
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-        let added = self.call(3, &request, |reply| {
+    async fn add(&mut self, tp: PlanPartition) -> Option<()> {
+        let request = self.sender.add_partition(&tp.into());
+        let added = self.call(&request, |reply| {
             reply.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
         });
         added.await.map(drop)
@@ -192,70 +166,46 @@ impl Producer {
 
     /// Tries once to add an offset to the transaction, for a group that has the producer's name and
     /// no members. The final checks see if that leaves a transaction open in `__consumer_offsets`.
-    async fn commit_offset(&mut self, sender: &Sender) -> Option<()> {
+    async fn commit_offset(&mut self) -> Option<()> {
+        let id = self.sender.name();
+
         // this also creates the topic, which AddOffsetsToTxn needs
-        let Some(group) = coordinator(&self.actor, GROUP_KEY, &self.id).await else {
+        let Some(group) = coordinator(&self.actor, GROUP_KEY, &id).await else {
             return Some(());
         };
 
-        if !self.raises_epoch {
-            let request = AddOffsetsToTxnRequest {
-                transactional_id: self.id.clone(),
-                producer_id: sender.id,
-                producer_epoch: sender.epoch,
-                group_id: self.id.clone(),
-                ..Default::default()
-            };
-            self.call(3, &request, |reply| reply.error_code).await?;
+        if !self.sender.raises_epoch {
+            let request = self.sender.add_offsets(id.clone());
+            self.call(&request, |reply| reply.error_code).await?;
         }
 
-        let request = TxnOffsetCommitRequest {
-            transactional_id: self.id.clone(),
-            group_id: self.id.clone(),
-            producer_id: sender.id,
-            producer_epoch: sender.epoch,
-            topics: vec![TxnOffsetCommitRequestTopic {
-                name: Str::from(&OUTPUT.topic()),
-                partitions: vec![TxnOffsetCommitRequestPartition::default()],
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
-        let version = if self.raises_epoch { 5 } else { 4 };
+        let partition = Partition::by_name(OUTPUT.topic_name(), 0);
+        let request = self
+            .sender
+            .commit_offset(Identity::outside(id), partition, 0);
+        let version = self.sender.version::<TxnOffsetCommitRequest>();
         self.is_unanswered |= group.call_at(version, &request).await.is_err();
         Some(())
     }
 
-    /// Commits or aborts. Returns the request, and under version 2 the sender of the next
-    /// transaction.
-    async fn end(&mut self, sender: &Sender, transaction: u64) -> Option<(EndTxnRequest, Sender)> {
-        let request = EndTxnRequest {
-            transactional_id: self.id.clone(),
-            producer_id: sender.id,
-            producer_epoch: sender.epoch,
-            committed: !self.actor.one_in(3),
-            ..Default::default()
-        };
+    /// Commits or aborts, and returns the request.
+    async fn end(&mut self, transaction: u64) -> Option<EndTxnRequest> {
+        let request = self.sender.end(!self.actor.one_in(3));
         if request.committed {
             self.actor.report(OfTransaction::Committing(transaction));
         }
 
-        let version = if self.raises_epoch { 5 } else { 3 };
-        let reply = self
-            .call(version, &request, |reply| reply.error_code)
-            .await?;
-
+        let reply = self.call(&request, |reply| reply.error_code).await?;
         if request.committed {
             self.actor.report(OfTransaction::Committed(transaction));
             self.actor.did(REQUESTS);
         }
 
-        let next = Sender {
-            id: reply.producer_id,
-            epoch: reply.producer_epoch,
-            ..sender.clone()
-        };
-        Some((request, next))
+        if self.sender.raises_epoch {
+            self.sender.id = reply.producer_id;
+            self.sender.epoch = reply.producer_epoch;
+        }
+        Some(request)
     }
 
     /// Sends what the network may have kept of the last transaction. The oracles see if it changes
@@ -267,7 +217,7 @@ impl Producer {
             sequences,
         } = ended;
         let late = &self.late;
-        coordinator(late, TRANSACTION_KEY, &self.id)
+        coordinator(late, TRANSACTION_KEY, &self.sender.name())
             .await?
             .call_at(5, end)
             .await
@@ -322,7 +272,7 @@ impl Producer {
         let tp = self.late.some_partitions()[0];
         let sequence = sequences.get(&tp).copied().unwrap_or(0);
         let transaction = self.begin(late);
-        let batch = sender.batch(late, transaction, tp, sequence);
+        let batch = Batch::new(late, sender, transaction, tp, sequence);
         batch.send(late).await?;
         late.did("transaction-requests: late batch");
         Some(())
@@ -331,17 +281,20 @@ impl Producer {
     /// Asks the coordinator until it agrees. `None` if it refuses, or producers must stop.
     async fn call<R: Request>(
         &mut self,
-        version: i16,
         request: &R,
         code: fn(&R::Response) -> i16,
     ) -> Option<R::Response> {
         while !self.actor.is_over() {
             if self.coordinator.is_none() {
-                self.coordinator = coordinator(&self.actor, TRANSACTION_KEY, &self.id).await;
+                self.coordinator =
+                    coordinator(&self.actor, TRANSACTION_KEY, &self.sender.name()).await;
             }
 
             if let Some(connection) = self.coordinator.take() {
-                match connection.call_at(version, request).await {
+                match connection
+                    .call_at(self.sender.version::<R>(), request)
+                    .await
+                {
                     Ok(reply) if code(&reply) == 0 => {
                         self.coordinator = Some(connection);
                         return Some(reply);
