@@ -5,15 +5,13 @@ use std::time::Duration;
 
 use milena_client::{Producer, ProducerConfig, ProducerRecord, ShareConsumer, ShareConsumerConfig};
 use milena_runtime::{Lane, Runtime};
-use milena_wire::messages::create_partitions_request::{
-    CreatePartitionsRequest, CreatePartitionsTopic,
-};
 
 use super::{REQUEST, configure_patient_group};
 use crate::plan::PlanPartition;
 use crate::plan::queues::{GROWING, GROWING_TOPIC};
 use crate::plan::typed::arguments;
 use crate::workload::operation::{Operation, performed_by};
+use crate::workload::requests::create_partitions;
 use crate::workload::transaction::{AGAIN, Actor};
 use crate::workload::{RunContext, client};
 
@@ -78,16 +76,7 @@ fn partition(partition: u16) -> PlanPartition {
 /// Returns when the topic has `count` partitions, or the writers must end.
 async fn grow(actor: &Actor, count: u16) {
     let topic = partition(0).topic();
-    let request = CreatePartitionsRequest {
-        topics: vec![CreatePartitionsTopic {
-            name: partition(0).topic_name().into(),
-            count: count.into(),
-            assignments: None,
-            ..Default::default()
-        }],
-        timeout_ms: REQUEST.as_millis() as i32,
-        ..Default::default()
-    };
+    let request = create_partitions((&topic).into(), count.into(), REQUEST.as_millis() as i32);
 
     // An earlier attempt may have succeeded, so the errors of this client need no cause.
     let raw = client(&actor.context, &actor.runtime, "raw", REQUEST);
