@@ -262,3 +262,10 @@ fn bad_input_gets_its_cause_and_says_what_was_sent() {
 
     assert_eq!(shell.succeed("milena consume t --last 5"), "a\n");
 }
+
+#[test]
+fn an_address_may_be_pasted_with_its_protocol() {
+    let shell = Shell::new("pasted-address");
+    shell.succeed("milena topic create orders -b PLAINTEXT://$BROKER");
+    assert!(shell.succeed("milena topic list").contains("orders"));
+}

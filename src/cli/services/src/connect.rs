@@ -10,6 +10,7 @@ use milena_connect::{Worker, WorkerConfig};
 use milena_host::Host;
 use milena_node::services;
 use milena_runtime::{Runtime, select};
+use milena_terminal::input::client_file::broker;
 use milena_terminal::input::sources::{self, LocalSources};
 use milena_terminal::{Problem, output};
 
@@ -35,7 +36,8 @@ pub struct RunConnect {
         short = 'b',
         visible_alias = "bootstrap-server",
         value_name = "HOST:PORT",
-        value_delimiter = ','
+        value_delimiter = ',',
+        value_parser = broker
     )]
     bootstrap: Vec<HostPort>,
     /// The address for HTTP; port 0 selects a free port [default: listeners, or 127.0.0.1:8083]

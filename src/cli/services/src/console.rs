@@ -12,7 +12,7 @@ use milena_host::Host;
 use milena_http::{Protection, Server};
 use milena_runtime::Runtime;
 use milena_terminal::input::client_file::{
-    CONNECT_URL, ClientFile, CommandConfig, REGISTRY_URL, SQL_URL, or_local,
+    CONNECT_URL, ClientFile, CommandConfig, REGISTRY_URL, SQL_URL, broker, or_local,
 };
 use milena_terminal::input::http_login::HttpLogin;
 use milena_terminal::input::profiles::Profiles;
@@ -42,7 +42,8 @@ pub struct RunConsole {
         short = 'b',
         visible_alias = "bootstrap-server",
         value_name = "HOST:PORT",
-        value_delimiter = ','
+        value_delimiter = ',',
+        value_parser = broker
     )]
     bootstrap: Vec<HostPort>,
     /// The address for HTTP; port 0 selects a free port [default: http.listeners, or

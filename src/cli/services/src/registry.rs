@@ -13,7 +13,7 @@ use milena_host::Host;
 use milena_http::Server;
 use milena_registry::Registry;
 use milena_runtime::{Runtime, select};
-use milena_terminal::input::client_file::{brokers, or_local};
+use milena_terminal::input::client_file::{broker, brokers, or_local};
 use milena_terminal::input::sources::{self, LocalSources};
 use milena_terminal::{Problem, output};
 
@@ -39,7 +39,8 @@ pub struct RunRegistry {
         short = 'b',
         visible_alias = "bootstrap-server",
         value_name = "HOST:PORT",
-        value_delimiter = ','
+        value_delimiter = ',',
+        value_parser = broker
     )]
     bootstrap: Vec<HostPort>,
     /// The address for HTTP; port 0 selects a free port [default: http.listeners, or

@@ -13,7 +13,7 @@ use milena_host::Host;
 use milena_http::Url;
 use milena_runtime::{Runtime, select};
 use milena_sql::{QueriesFile, Server};
-use milena_terminal::input::client_file::{brokers, or_local};
+use milena_terminal::input::client_file::{broker, brokers, or_local};
 use milena_terminal::input::http_login::service_keys;
 use milena_terminal::input::memory;
 use milena_terminal::input::sources::{self, LocalSources};
@@ -42,7 +42,8 @@ pub struct RunSqlServer {
         short = 'b',
         visible_alias = "bootstrap-server",
         value_name = "HOST:PORT",
-        value_delimiter = ','
+        value_delimiter = ',',
+        value_parser = broker
     )]
     bootstrap: Vec<HostPort>,
     /// The address for HTTP; port 0 selects a free port [default: listeners, or 127.0.0.1:8088]

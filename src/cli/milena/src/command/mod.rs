@@ -49,7 +49,7 @@ use clap::{Args, Parser, Subcommand};
 use milena_client::{Client, ClientConfig, HostPort};
 use milena_runtime::Runtime;
 use milena_terminal::Problem;
-use milena_terminal::input::client_file::{CommandConfig, or_local};
+use milena_terminal::input::client_file::{CommandConfig, broker, or_local};
 
 /// Kafka, durable by default, in one binary.
 #[derive(Parser)]
@@ -166,7 +166,8 @@ pub struct Bootstrap {
         short = 'b',
         visible_alias = "bootstrap-server",
         value_name = "HOST:PORT",
-        value_delimiter = ','
+        value_delimiter = ',',
+        value_parser = broker
     )]
     bootstrap: Vec<HostPort>,
     #[command(flatten)]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use clap::{Args, Subcommand};
 use milena_client::{HostPort, SecuritySettings};
 use milena_http::Url;
-use milena_terminal::input::client_file::{CONNECT_URL, REGISTRY_URL, SQL_URL};
+use milena_terminal::input::client_file::{CONNECT_URL, REGISTRY_URL, SQL_URL, broker};
 use milena_terminal::input::profiles::Profiles;
 use milena_terminal::input::{password, sources};
 use milena_terminal::{Problem, output};
@@ -90,7 +90,8 @@ struct Create {
         short = 'b',
         visible_alias = "bootstrap-server",
         value_name = "HOST:PORT",
-        value_delimiter = ','
+        value_delimiter = ',',
+        value_parser = broker
     )]
     bootstrap: Vec<HostPort>,
     /// The Schema Registry

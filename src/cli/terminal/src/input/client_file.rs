@@ -313,21 +313,17 @@ impl ClientFile {
     }
 }
 
-/// The addresses in a value of `bootstrap.servers`. As in Kafka's clients, a protocol in front of
-/// one is ignored.
+/// The address of a broker. As in Kafka's clients, a protocol in front of it is ignored.
+pub fn broker(text: &str) -> Result<HostPort, Problem> {
+    let address = text.split_once("://").map_or(text, |(_, address)| address);
+    address
+        .parse::<HostPort>()
+        .map_err(|error| error.to_string())
+}
+
+/// The addresses in a value of `bootstrap.servers`.
 pub fn brokers(text: &str) -> Result<Vec<HostPort>, Problem> {
-    let mut brokers = Vec::new();
-    for entry in text.split(',') {
-        let address = entry
-            .split_once("://")
-            .map_or(entry, |(_, address)| address);
-        brokers.push(
-            address
-                .parse::<HostPort>()
-                .map_err(|error| error.to_string())?,
-        );
-    }
-    Ok(brokers)
+    text.split(',').map(broker).collect()
 }
 
 /// `bootstrap`, or if that is empty the broker that `milena serve` starts by default.

@@ -17,7 +17,7 @@ use milena_host::{Host, ShutdownSignals};
 use milena_runtime::sync::mpsc;
 use milena_runtime::{Runtime, select};
 use milena_sql::{Event, SCRIPT_DEPTH_MAX, Session, Settings, Shell, statements};
-use milena_terminal::input::client_file::{ClientFile, CommandConfig, SQL_URL, or_local};
+use milena_terminal::input::client_file::{ClientFile, CommandConfig, SQL_URL, broker, or_local};
 use milena_terminal::input::http_login::HttpLogin;
 use milena_terminal::input::script::{SCRIPT_BYTES_MAX, read, text_of};
 use milena_terminal::{Problem, output};
@@ -61,7 +61,8 @@ pub struct Sql {
         short = 'b',
         visible_alias = "bootstrap-server",
         value_name = "HOST:PORT",
-        value_delimiter = ','
+        value_delimiter = ',',
+        value_parser = broker
     )]
     bootstrap: Vec<HostPort>,
     /// The SQL server; without --bootstrap it also runs the queries [default:
