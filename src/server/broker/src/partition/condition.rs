@@ -40,6 +40,13 @@ impl Completeness {
         };
     }
 
+    /// The replica leads although its log was lost. What it has now is all that there is.
+    pub(crate) fn was_elected(&mut self) {
+        if *self == Completeness::LogLost {
+            *self = Completeness::CaughtUp;
+        }
+    }
+
     /// The log was truncated where it was damaged.
     pub(crate) fn truncated_damage(&mut self) {
         if *self != Completeness::LogLost {

@@ -90,6 +90,14 @@ impl DirectoryReports {
             }
         };
 
+        // The controller has chosen this replica although it knew of the loss, because all logs are
+        // gone or an operator has asked. Stepping back would leave the partition without a leader.
+        if in_metadata == directory::EMPTIED && self.leads(registered, snapshot) {
+            partition
+                .state
+                .with_now(|state| state.completeness.was_elected());
+        }
+
         let node = self.registration.node_id;
         let current = if self.has_lost_log(partition, registered, snapshot) {
             directory::EMPTIED
@@ -118,20 +126,25 @@ impl DirectoryReports {
     }
 
     /// Whether the log that the metadata counts on was gone at the start. False for a replica that
-    /// an operator has made leader since: it leads all the same.
+    /// was made leader since.
     fn has_lost_log(
         &self,
         partition: &Partition,
         registered: &RegisteredPartition,
         snapshot: &Snapshot,
     ) -> bool {
-        if registered.leader == Some(self.registration.node_id) && self.is_registered_in(snapshot) {
+        if self.leads(registered, snapshot) {
             return false;
         }
 
         partition
             .state
             .with_now(|state| state.completeness == Completeness::LogLost)
+    }
+
+    /// Whether this process leads, and not only an earlier one.
+    fn leads(&self, registered: &RegisteredPartition, snapshot: &Snapshot) -> bool {
+        registered.leader == Some(self.registration.node_id) && self.is_registered_in(snapshot)
     }
 
     /// Whether `snapshot` contains the current registration of this broker, and not an earlier one.
