@@ -20,10 +20,10 @@ pub use milena_sim_cluster::run::DOUBLE_RUN;
 #[cfg(feature = "command-line")]
 pub(crate) use pool::cpu_time;
 pub use pool::{Pool, run_alone};
-pub use report::{Broken, FurtherFailure, Report, Request};
+pub use report::{Broken, Report, Request};
 #[cfg(feature = "command-line")]
 pub(crate) use search::Search;
 pub use settings::Settings;
 pub use tally::Tally;
 pub use verdict::verdict;
-pub use worker::{answer, serve};
+pub use worker::{FurtherFailure, answer, serve};

@@ -11,7 +11,7 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use super::worker::Order;
+use super::worker::{Answer, FurtherFailure, Order};
 use super::{Report, Request};
 
 /// After this much real time a run is considered hung. Runs that loop are ended earlier by their
@@ -98,6 +98,29 @@ impl Pool {
         work: impl Iterator<Item = Request> + Send,
         mut take: impl FnMut(usize, Report, Duration) -> bool,
     ) -> io::Result<()> {
+        self.run_orders(work, false, |number, answer, cpu| {
+            take(number, answer.report, cpu)
+        })
+    }
+
+    /// Like [`Pool::run`], but each run goes on after its first failure, and `take` also gets the
+    /// other rules that it broke.
+    pub fn run_past_failures(
+        &mut self,
+        work: impl Iterator<Item = Request> + Send,
+        mut take: impl FnMut(Report, &[FurtherFailure]) -> bool,
+    ) -> io::Result<()> {
+        self.run_orders(work, true, |_, answer, _| {
+            take(answer.report, &answer.further)
+        })
+    }
+
+    fn run_orders(
+        &mut self,
+        work: impl Iterator<Item = Request> + Send,
+        goes_on: bool,
+        mut take: impl FnMut(usize, Answer, Duration) -> bool,
+    ) -> io::Result<()> {
         let work = Mutex::new(work.enumerate());
         let over = AtomicBool::new(false);
         let (sender, receiver) = mpsc::sync_channel(self.lanes.len());
@@ -117,7 +140,12 @@ impl Pool {
                             return;
                         };
 
-                        let answer = run_in(lane, program, patience, &Order { request, end });
+                        let order = Order {
+                            request,
+                            end,
+                            goes_on,
+                        };
+                        let answer = run_in(lane, program, patience, &order);
                         if sender.send((number, answer)).is_err() {
                             return;
                         }
@@ -130,14 +158,14 @@ impl Pool {
 
             let mut result = Ok(());
             while let Ok((number, answer)) = receiver.recv() {
-                let goes_on = match answer {
-                    Ok((report, cpu)) => take(number, report, cpu),
+                let wants_more = match answer {
+                    Ok((answer, cpu)) => take(number, answer, cpu),
                     Err(error) => {
                         result = Err(error);
                         false
                     }
                 };
-                if !goes_on {
+                if !wants_more {
                     over.store(true, Ordering::Relaxed);
                 }
             }
@@ -183,7 +211,7 @@ fn run_in(
     program: &Path,
     patience: Duration,
     order: &Order,
-) -> io::Result<(Report, Duration)> {
+) -> io::Result<(Answer, Duration)> {
     let request = &order.request;
     let mut lane = match slot.take() {
         Some(lane) => lane,
@@ -196,21 +224,21 @@ fn run_in(
     let answer = lane.answers.recv_timeout(patience);
     let cpu_after = cpu_time(&lane.child).unwrap_or_default();
 
-    let report = match answer {
+    let answer = match answer {
         Ok(line) => {
-            let report = serde_json::from_str(&line)?;
+            let answer = serde_json::from_str(&line)?;
             *slot = Some(lane);
-            report
+            answer
         }
         Err(RecvTimeoutError::Timeout) => {
             lane.child.kill()?;
             lane.child.wait()?;
             let message = format!("the run was ended after {patience:?} of real time");
-            Report::of_dead(request, "hang", message)
+            Answer::from(Report::of_dead(request, "hang", message))
         }
-        Err(RecvTimeoutError::Disconnected) => lane.died(request)?,
+        Err(RecvTimeoutError::Disconnected) => Answer::from(lane.died(request)?),
     };
-    Ok((report, cpu_after.saturating_sub(cpu_before)))
+    Ok((answer, cpu_after.saturating_sub(cpu_before)))
 }
 
 /// Runs `request` in a new worker of the simulator `command`, and returns the CPU time that it took.

@@ -35,9 +35,6 @@ pub struct Request {
     /// If no plan is given: use only faults of these families.
     #[serde(default)]
     pub families: Option<Vec<String>>,
-    /// Go on after the first failure, to see which other rules break.
-    #[serde(default)]
-    pub goes_on: bool,
 }
 
 impl Request {
@@ -51,7 +48,6 @@ impl Request {
             nodes: 1,
             focus: None,
             families: None,
-            goes_on: false,
         }
     }
 
@@ -101,15 +97,6 @@ pub struct Broken {
     pub plan: String,
 }
 
-/// A rule that broke after the first one.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct FurtherFailure {
-    /// The rule.
-    pub rule: String,
-    /// The message of its first failure.
-    pub message: String,
-}
-
 /// The result of a run.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Report {
@@ -138,9 +125,6 @@ pub struct Report {
     pub sums: BTreeMap<String, u64>,
     /// How it failed, if it did.
     pub broken: Option<Broken>,
-    /// The other rules that it broke afterwards, in that order.
-    #[serde(default)]
-    pub further: Vec<FurtherFailure>,
 }
 
 impl Report {
@@ -165,14 +149,6 @@ impl Report {
             }
         });
 
-        let further = result
-            .further_failures
-            .iter()
-            .map(|failure| FurtherFailure {
-                rule: failure.rule().to_owned(),
-                message: failure.to_string(),
-            });
-
         Report {
             seed: outcome.plan.seed,
             focus: Focus::Unfocused,
@@ -189,7 +165,6 @@ impl Report {
                 .map(|stall| (stall.unexplained.as_millis() as u64, stall.to_string())),
             sums: sums(outcome),
             broken,
-            further: further.collect(),
         }
     }
 

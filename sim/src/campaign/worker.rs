@@ -20,6 +20,35 @@ pub(super) struct Order {
     pub(super) request: Request,
     /// The virtual time at which the run is given up, if any.
     pub(super) end: Option<Duration>,
+    /// Go on after the first failure, to see which other rules break.
+    #[serde(default)]
+    pub(super) goes_on: bool,
+}
+
+/// One line of a worker's output.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Answer {
+    #[serde(flatten)]
+    pub(super) report: Report,
+    /// The other rules that the run broke after its failure, in that order.
+    #[serde(default)]
+    pub(super) further: Vec<FurtherFailure>,
+}
+
+impl From<Report> for Answer {
+    fn from(report: Report) -> Answer {
+        let further = Vec::new();
+        Answer { report, further }
+    }
+}
+
+/// A rule that broke after the first one.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct FurtherFailure {
+    /// The rule.
+    pub rule: String,
+    /// The message of its first failure.
+    pub message: String,
 }
 
 /// Serves requests on standard input until it ends.
@@ -37,7 +66,7 @@ pub fn serve() -> io::Result<()> {
     for line in io::stdin().lock().lines() {
         let order: Order = serde_json::from_str(&line?)?;
         let mut out = io::stdout().lock();
-        serde_json::to_writer(&mut out, &answer_until(&order.request, order.end))?;
+        serde_json::to_writer(&mut out, &carry_out(&order))?;
         writeln!(out)?;
         out.flush()?;
     }
@@ -47,22 +76,28 @@ pub fn serve() -> io::Result<()> {
 
 /// Runs a request in this process.
 pub fn answer(request: &Request) -> Report {
-    answer_until(request, None)
+    let order = Order {
+        request: request.clone(),
+        end: None,
+        goes_on: false,
+    };
+    carry_out(&order).report
 }
 
-fn answer_until(request: &Request, end: Option<Duration>) -> Report {
+fn carry_out(order: &Order) -> Answer {
+    let request = &order.request;
     let plan = match request.to_plan() {
         Ok(plan) => plan,
-        Err(problem) => return Report::of_dead(request, "plan", problem),
+        Err(problem) => return Report::of_dead(request, "plan", problem).into(),
     };
     let how = How {
         only: request.only.clone(),
         ..How::default()
     };
 
-    let execute = |plan| match end {
-        None if request.goes_on => execute_past_failure(plan, &how),
-        _ => execute_until(plan, &how, end.unwrap_or(Duration::MAX)),
+    let execute = |plan| match order.end {
+        None if order.goes_on => execute_past_failure(plan, &how),
+        end => execute_until(plan, &how, end.unwrap_or(Duration::MAX)),
     };
 
     let outcome = execute(plan);
@@ -72,8 +107,14 @@ fn answer_until(request: &Request, end: Option<Duration>) -> Report {
         is_equal = again.result == outcome.result && again.counts == outcome.counts;
     }
 
-    Report {
+    let report = Report {
         focus: request.focus(),
         ..Report::of(&outcome, is_equal)
-    }
+    };
+    let failures = outcome.result.further_failures.iter();
+    let further = Vec::from_iter(failures.map(|failure| FurtherFailure {
+        rule: failure.rule().to_owned(),
+        message: failure.to_string(),
+    }));
+    Answer { report, further }
 }

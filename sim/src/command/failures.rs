@@ -117,7 +117,12 @@ impl Failures {
     }
 
     /// Saves `report` if it failed, and says so at once. Returns whether the campaign can go on.
-    pub(super) fn take_in(&mut self, report: &Report, progress: &ProgressBar) -> bool {
+    pub(super) fn take_in(
+        &mut self,
+        report: &Report,
+        further: &[FurtherFailure],
+        progress: &ProgressBar,
+    ) -> bool {
         let Some(broken) = &report.broken else {
             return true;
         };
@@ -131,7 +136,7 @@ impl Failures {
             rule: broken.rule.clone(),
             fingerprint: broken.fingerprint.clone(),
             message: broken.message.clone(),
-            further: report.further.clone(),
+            further: further.to_vec(),
             file,
             plan: broken.plan.clone(),
             events: report.events,
@@ -273,10 +278,7 @@ mod tests {
             message: format!("{rule} broken at 2s"),
         });
         let reports = [
-            Report {
-                further: further.to_vec(),
-                ..report(42, lost(17))
-            },
+            report(42, lost(17)),
             report(3, Some(panic)),
             report(5, None),
             report(9, lost(2)),
@@ -285,7 +287,8 @@ mod tests {
 
         let mut failures = Failures::new(&root, "0123456789ab".to_owned());
         for report in &reports {
-            assert!(failures.take_in(report, &ProgressBar::new(1, "seeds", true)));
+            let further = if report.seed == 42 { &further[..] } else { &[] };
+            assert!(failures.take_in(report, further, &ProgressBar::new(1, "seeds", true)));
         }
         let saved =
             fs::read_to_string(root.join("target/sim/failures/acknowledged-lost-42.plan")).unwrap();

@@ -72,7 +72,7 @@ pub(super) fn hunt(hunt: &Hunt) -> Result<bool, Problem> {
     pool.run(work, |number, report| {
         search().take_in(number, &report);
         tally.take_in(&report);
-        let can_go_on = failures.take_in(&report, &progress);
+        let can_go_on = failures.take_in(&report, &[], &progress);
         let reported = format!("{} seeds, {} failed", tally.runs, failures.len());
         progress.at(progress.elapsed().as_secs(), reported);
         can_go_on

@@ -11,7 +11,7 @@ use super::drawing::{Drawing, Subject};
 use super::failures::Failures;
 use super::output::ProgressBar;
 use super::{Problem, commit, jobs, overview, program, root};
-use crate::campaign::{Pool, Report, Request, Settings, Tally, floors, marks};
+use crate::campaign::{FurtherFailure, Pool, Report, Request, Settings, Tally, floors, marks};
 use crate::checkout;
 use crate::draw::{Focus, is_large};
 use crate::plan::nearest;
@@ -110,19 +110,18 @@ pub(super) fn run_and_watch(run: &Run, watch: &mut dyn FnMut(&Report)) -> Result
     let work = chosen.zip(0..run.seeds).map(|(seed, _)| Request {
         only: run.only.clone(),
         twice: run.twice,
-        goes_on: true,
         ..drawing.request(seed)
     });
-    pool.run(work, |_, report| {
+    pool.run_past_failures(work, |report, further| {
         watch(&report);
         tally.take_in(&report);
         let by_focus = by_size.entry(drawing.nodes(report.seed)).or_default();
         by_focus.entry(report.focus).or_default().take_in(&report);
         if run.json {
-            results.push(result(&report, drawing));
+            results.push(result(&report, further, drawing));
         }
 
-        let can_go_on = failures.take_in(&report, &progress);
+        let can_go_on = failures.take_in(&report, further, &progress);
         progress.at(tally.runs, format!("{} failed", failures.len()));
         can_go_on && !(run.first && report.broken.is_some())
     })?;
@@ -200,7 +199,7 @@ fn floors_of(
     checked
 }
 
-fn result(report: &Report, drawing: Drawing) -> Value {
+fn result(report: &Report, further: &[FurtherFailure], drawing: Drawing) -> Value {
     json!({
         "seed": report.seed,
         "nodes": drawing.nodes(report.seed),
@@ -213,7 +212,7 @@ fn result(report: &Report, drawing: Drawing) -> Value {
         "longest_stall_ms": report.longest_stall_ms,
         "unexplained_stall_ms": report.least_explained.as_ref().map_or(0, |(ms, _)| *ms),
         "rule": report.broken.as_ref().map(|broken| &broken.rule),
-        "further_rules": Vec::from_iter(report.further.iter().map(|further| &further.rule)),
+        "further_rules": Vec::from_iter(further.iter().map(|further| &further.rule)),
     })
 }
 
