@@ -28,6 +28,7 @@ mod security;
 mod serve;
 mod serve_rules;
 mod shrink;
+mod size;
 #[cfg(feature = "streams")]
 mod story;
 mod streams;
