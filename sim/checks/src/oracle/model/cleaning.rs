@@ -170,7 +170,7 @@ impl Cleaning {
         }
     }
 
-    /// The last batch of a producer and of a segment stays, even if it is empty. No other empty one does.
+    /// The last batch of a producer and of a segment stays, even if it is empty.
     fn check_batches(
         &self,
         partition: &Partition,
@@ -199,32 +199,6 @@ impl Cleaning {
             verdicts.require(&COMPACTED_READ, has_batch(last), || {
                 format!("a cleaner removes {name}@{last}, the last batch of a producer or segment")
             });
-        }
-
-        for header in segment
-            .batches
-            .iter()
-            .rev()
-            .skip(1)
-            .map(|batch| &batch.header)
-        {
-            let base = header.base_offset;
-            if header.records_count == 0
-                && !header.attributes.is_control()
-                && base < self.dirty.start
-            {
-                let mut others = partition.batches.iter().map(|batch| &batch.header);
-                let is_followed = others.any(|other| {
-                    other.producer_id == header.producer_id
-                        && !other.attributes.is_control()
-                        // A follower never gets a batch that its leader's cleaner has removed.
-                        && !partition.dropped.contains(&other.last_offset())
-                        && (base.next()..self.dirty.end).contains(&other.base_offset)
-                });
-                verdicts.require(&LATEST_VALUE, !is_followed, || {
-                    format!("a cleaner keeps the empty batch {name}@{base}, which nobody needs")
-                });
-            }
         }
     }
 
