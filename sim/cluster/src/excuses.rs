@@ -35,6 +35,8 @@ pub struct Excuses {
     has_had_two_leaders: bool,
     /// The nodes on which a fault has broken an invariant of a replica.
     with_stopped_replicas: BTreeSet<u16>,
+    /// The nodes and processes in which a fault has broken an invariant of the metadata log.
+    with_broken_metadata_logs: BTreeSet<(u16, u64)>,
     /// Where the durable batches of each lazily synced log ended when the only node last started.
     kept: BTreeMap<String, Offset>,
 }
@@ -50,6 +52,8 @@ pub enum Circumstance {
     TwoLeaders,
     /// A fault breaks an invariant of a replica on this node, which then stops until a restart.
     StoppedReplica(u16),
+    /// A fault breaks an invariant of the metadata log in this process of this node, which then ends.
+    BrokenMetadataLog(u16, u64),
     /// The only node starts, and its disk has the batches of this log up to this offset.
     Kept(String, Offset),
 }
@@ -80,6 +84,7 @@ impl Excuses {
             elected_uncleanly: BTreeSet::new(),
             has_had_two_leaders: false,
             with_stopped_replicas: BTreeSet::new(),
+            with_broken_metadata_logs: BTreeSet::new(),
             kept: BTreeMap::new(),
         }
     }
@@ -98,6 +103,9 @@ impl Excuses {
             Circumstance::ElectedUncleanly(name) => _ = self.elected_uncleanly.insert(name),
             Circumstance::TwoLeaders => self.has_had_two_leaders = true,
             Circumstance::StoppedReplica(node) => _ = self.with_stopped_replicas.insert(node),
+            Circumstance::BrokenMetadataLog(node, process) => {
+                self.with_broken_metadata_logs.insert((node, process));
+            }
             Circumstance::Kept(name, end) => _ = self.kept.insert(name, end),
         }
     }
@@ -108,6 +116,9 @@ impl Excuses {
             Circumstance::ElectedUncleanly(name) => self.elected_uncleanly.contains(name),
             Circumstance::TwoLeaders => self.has_had_two_leaders,
             Circumstance::StoppedReplica(node) => self.with_stopped_replicas.contains(node),
+            Circumstance::BrokenMetadataLog(node, process) => {
+                self.with_broken_metadata_logs.contains(&(*node, *process))
+            }
             Circumstance::Kept(name, end) => self.kept.get(name) == Some(end),
         }
     }
@@ -279,6 +290,10 @@ impl Excuses {
         let mut effects = self.effects_on(Machine::Node(node));
         effects.any(|effect| !matches!(effect, Effect::Drifted(_) | Effect::JumpedFrom(_)))
             || self.with_stopped_replicas.contains(&node)
+            || self
+                .with_broken_metadata_logs
+                .iter()
+                .any(|(own, _)| *own == node)
     }
 
     /// Whether one of several replicas of the log `name` is corrupted, which the others repair.
@@ -319,6 +334,43 @@ impl Excuses {
         is_foreseen && has_struck
     }
 
+    /// Whether a fault of the plan has destroyed synced data on some node.
+    pub fn has_destroyed_data(&self) -> bool {
+        let mut faults = self.plan.faults_of_nodes();
+        self.hits().any(|hit| hit.destroys_synced_data())
+            && faults.any(|fault| fault.data_loss() >= DataLoss::Corruption)
+    }
+
+    /// Whether a disk of `node` has failed an operation, or was missing.
+    pub fn has_failed_disk(&self, node: u16) -> bool {
+        self.hits_of(node).any(|hit| hit.fails())
+    }
+
+    /// Whether a partition may lack a leader until an operator elects one uncleanly. If the log of its
+    /// last leader is destroyed, or was on a disk that was left out, no replica is known to have
+    /// everything.
+    pub fn may_need_election(&self) -> bool {
+        let may_leave_out_disk =
+            self.plan.disks > 1 && self.hits().any(|hit| hit.fails() || hit.lasts());
+        self.plan.nodes > 1 && (self.has_destroyed_data() || may_leave_out_disk)
+    }
+
+    /// Whether a replica may stay out of service until an operator repairs it: it is corrupted, or two
+    /// log directories have a copy of it.
+    pub fn may_need_repair(&self) -> bool {
+        let mut nodes = 0..self.plan.node_count();
+        let may_be_twice = self.plan.disks > 1 && nodes.any(|node| self.may_need_operator(node));
+        self.has_destroyed_data() || may_be_twice
+    }
+
+    /// Whether a replica of `tp` may have had committed records that a later leader lacked.
+    pub fn may_have_set_aside(&self, tp: PlanPartition) -> bool {
+        !self.is_within_promises()
+            || self.is_repairing(Some(&tp.to_string()))
+            || self.has_recovered_quorum()
+            || self.may_have_lost(tp)
+    }
+
     /// How often `node` has lost the disk with its votes.
     pub fn times_votes_were_lost(&self, node: u16) -> usize {
         let first = Plan::disk_path(0);
@@ -348,6 +400,7 @@ impl Excuses {
         let is_in_time = |hit: &Hit| hit.process == process || step == GaveUp::Starting;
         let mut hits = self.hits_of(node);
         hits.any(|hit| hit.lasts() || (hit.fails() && is_in_time(&hit)))
+            || self.with_broken_metadata_logs.contains(&(node, process))
     }
 
     /// Whether that process may take its log directory `disk` out of service.
@@ -527,6 +580,22 @@ mod tests {
         strike(&mut excuses, 0, corrupted("t0-0/0.log"));
         assert_eq!(excuses.damage(), Damage::Corrupted);
         assert!(excuses.is_beyond_promises("t0-0") && !excuses.is_beyond_promises("t0-1"));
+    }
+
+    #[test]
+    fn an_operator_is_needed_only_after_a_strike() {
+        let mut excuses = planned(3, "topic partitions=2\nfault at_us=1 kind=rot which=0");
+        assert!(!excuses.may_need_election() && !excuses.may_need_repair());
+        assert!(!excuses.may_have_set_aside(T0));
+
+        strike(&mut excuses, 1, of_disk(DiskHarm::Failed));
+        assert!(excuses.has_failed_disk(1) && !excuses.has_failed_disk(0));
+        assert!(!excuses.may_need_election() && !excuses.may_need_repair());
+
+        strike(&mut excuses, 0, corrupted("t0-0/0.log"));
+        assert!(excuses.may_need_election() && excuses.may_need_repair());
+        assert!(excuses.may_have_set_aside(T0));
+        assert!(!excuses.may_have_set_aside(PlanPartition { partition: 1, ..T0 }));
     }
 
     #[test]

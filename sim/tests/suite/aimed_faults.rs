@@ -4,7 +4,7 @@ use milena_sim::cluster::{CallResult, NodeCall};
 use milena_sim::run::Outcome;
 use milena_wire::ApiKey;
 
-use crate::support::{passes, passes_twice, plan};
+use crate::support::{passes, passes_twice, plan, recorded};
 
 const THREE_NODES: &str = "world seed=1 nodes=3 safety_ms=7000\ntopic partitions=3\n\
                            producer records=100 pause_us=120000\nreader wait_ms=200";
@@ -31,6 +31,19 @@ fn a_broken_log_or_replica_stops_one_partition() {
             // The rule has seen the failure, and the partition that stops.
             assert!(outcome.counts.looks["contained"] >= 2);
         }
+    }
+}
+
+#[test]
+fn a_broken_metadata_log_ends_one_process() {
+    let fault = "fault at_us=0 kind=broken-metadata-log which=0";
+    for world in [ONE_NODE, THREE_NODES] {
+        let (outcome, _) = recorded(plan(&format!("{world}\n{fault}")));
+        assert_eq!(outcome.result.failure, None);
+
+        let events = outcome.result.trace.iter().map(ToString::to_string);
+        let ends = events.filter(|text| text.contains("failed: ") && text.contains("invariant"));
+        assert_ne!(ends.count(), 0);
     }
 }
 

@@ -48,7 +48,9 @@ pub(super) fn add_aimed_faults(plan: &mut Plan) {
             add_one_moment(plan, family, random);
         }
     }
-    add_broken_invariant(plan);
+    let owners = owners_in(plan);
+    add_broken_invariant(plan, broken_invariant::NAME, BROKEN, &owners);
+    add_broken_invariant(plan, "broken metadata log", RARELY, &[Owner::MetadataLog]);
     plan.faults.sort_by_key(|fault| fault.at_us);
 }
 
@@ -75,12 +77,8 @@ fn add_one_moment(plan: &mut Plan, family: &str, random: &mut Stream) {
     }
 }
 
-fn add_broken_invariant(plan: &mut Plan) {
-    let random = &mut Stream::new(plan.seed, Salt::Faults, broken_invariant::NAME);
-    if !random.chance(BROKEN) {
-        return;
-    }
-
+/// The owners of state that a node survives.
+fn owners_in(plan: &Plan) -> Vec<Owner> {
     let mut owners = vec![Owner::Log, Owner::Replica];
     for (owner, is_there) in [
         (Owner::Coordinator, plan.uses_coordinators()),
@@ -92,6 +90,15 @@ fn add_broken_invariant(plan: &mut Plan) {
             owners.extend([owner; 2]);
         }
     }
+    owners
+}
+
+/// Breaks an invariant of one of `owners` in this `share` of the plans.
+fn add_broken_invariant(plan: &mut Plan, stream: &str, share: Ratio, owners: &[Owner]) {
+    let random = &mut Stream::new(plan.seed, Salt::Faults, stream);
+    if !random.chance(share) {
+        return;
+    }
 
     let mut schedule = FaultSchedule {
         random,
@@ -101,6 +108,6 @@ fn add_broken_invariant(plan: &mut Plan) {
         intensity: 1,
         faults: &mut plan.faults,
     };
-    let owner = schedule.pick(&owners);
+    let owner = schedule.pick(owners);
     broken_invariant::draw(&mut schedule, owner);
 }

@@ -8,6 +8,7 @@ mod cascades;
 mod companions;
 mod consumer_groups;
 mod cores;
+mod corruption;
 mod features;
 mod focus;
 mod groups;
@@ -153,6 +154,7 @@ fn with_variations(mut plan: Plan, focus: Focus, scale: Option<Scale>) -> Plan {
         small::add_strikes(&mut plan);
     }
 
+    corruption::add_corruption(&mut plan, focus);
     features::add_aimed_faults(&mut plan);
     cores::add_cores(&mut plan);
 

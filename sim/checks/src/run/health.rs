@@ -10,7 +10,7 @@ use milena_runtime::Runtime;
 
 use super::wait::{POLL_INTERVAL, TIMEOUT, last_client, until};
 use crate::oracle::direct::SET_ASIDE;
-use crate::plan::{DataLoss, Fault, Plan};
+use crate::plan::Plan;
 use crate::workload::{RunContext, monitoring};
 
 /// A scrape is large, so it is repeated less often than other checks.
@@ -32,14 +32,9 @@ const HEALTHY: [(&str, f64); 4] = [
 
 /// Requires that every replica is in service and in sync in time, whoever created its topic. Clients
 /// do not notice one that is missing while the others are enough.
-pub(super) async fn check_replicas_serve(context: &RunContext, plan: &Plan) -> Result<(), String> {
-    // An operator must act if a log is corrupted, or if two log directories have a copy of it. The
-    // operator of a run does that only for some topics.
-    let may_be_twice = plan.disks > 1 && plan.faults_of_nodes().any(Fault::needs_restart);
-    let destroys_synced_data = |fault: &Fault| fault.data_loss() >= DataLoss::Corruption;
-    let excuses = context.cluster.excuses.now();
-    let has_struck = (0..plan.node_count()).any(|node| excuses.may_need_operator(node));
-    if has_struck && (may_be_twice || plan.faults_of_nodes().any(destroys_synced_data)) {
+pub(super) async fn check_replicas_serve(context: &RunContext) -> Result<(), String> {
+    // The operator of a run repairs only some topics.
+    if context.cluster.excuses.now().may_need_repair() {
         return Ok(());
     }
 
@@ -61,14 +56,11 @@ pub(super) async fn check_replicas_serve(context: &RunContext, plan: &Plan) -> R
 
 /// Requires that no replica has set committed records aside where every leader must have had them.
 pub(super) fn check_nothing_set_aside(context: &RunContext, plan: &Plan) {
-    if !plan.is_within_promises() || plan.repairs_corruption() || plan.recovers_quorum() {
-        return;
-    }
-
+    let excuses = context.cluster.excuses.now();
     let is_needless = |name: &String| {
         let mut lossless = plan
             .partitions()
-            .filter(|tp| !plan.may_lose_records(tp.topic));
+            .filter(|tp| !excuses.may_have_set_aside(*tp));
         is_rescue_dir(name) && lossless.any(|tp| name.starts_with(&format!("{tp}.")))
     };
     for member in context.cluster.members() {

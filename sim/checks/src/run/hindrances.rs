@@ -32,8 +32,14 @@ impl Hindrances {
                     context.disrupt(Scope::All, span + context.failover());
                     context.disrupt(Scope::Silence, span);
                 }
+                Hindered::UsersOfSlowNode => context.disrupt(Scope::All, span + context.failover()),
                 Hindered::UsersOfCoordinators => context.disrupt(Scope::Coordinators, span),
             }
+        }
+
+        // An operator may have to act.
+        if context.cluster.excuses.now().has_destroyed_data() {
+            context.disrupt(Scope::All, HANDOVER);
         }
 
         if context.cluster.times_done(broken_invariant::NAME) > 0 {

@@ -327,7 +327,7 @@ impl Watch {
             !node.serves || node.is_silent
         });
         let broken = Broken {
-            dead: out.chain(context.stalls.failing_nodes()).collect(),
+            dead: out.chain(context.failing_nodes()).collect(),
             cut: now.cut.clone(),
         };
         let is_whole = broken == Broken::default();
@@ -419,7 +419,7 @@ impl Watch {
         for (index, member) in self.members.iter().enumerate() {
             // fetches that were under way may still arrive, and a node that waits for its disk
             // resigns later
-            if !now.leads_alone(index) || has_started || self.context.stalls.is_slow(time) {
+            if !now.leads_alone(index) || has_started || self.context.is_slow() {
                 self.alone.remove(&index);
                 continue;
             }

@@ -37,7 +37,7 @@ use crate::oracle::progress::core::{Broken, core_of};
 use crate::oracle::progress::disruptions::Scope;
 use crate::plan::act::retention_ms;
 use crate::plan::topics::COMPACTED;
-use crate::plan::{Damage, DataLoss, Fault, Last, Plan, PlanPartition, ReaderKind};
+use crate::plan::{Damage, Fault, Last, Plan, PlanPartition, ReaderKind};
 use crate::probes::HEARTBEAT_LEFT_OUT;
 use crate::workload::operation::{steps, strain};
 use crate::workload::{
@@ -401,7 +401,7 @@ async fn check_all(
     }
     until_serving(context, "not all nodes serve after the last restart").await?;
 
-    if plan.last == Last::Power && plan.repairs_corruption() {
+    if plan.last == Last::Power && cluster.excuses.now().is_repairing(None) {
         // if all replicas may have lost unsynced records, only the last leader may lead, and it may
         // be corrupted
         elect_uncleanly(context, plan).await?;
@@ -442,7 +442,7 @@ async fn check_all(
     report_epochs(context, plan).await;
     check_replicas_agree(context, plan).await?;
     check_directories(context).await?;
-    check_replicas_serve(context, plan).await?;
+    check_replicas_serve(context).await?;
     check_health(context, plan).await?;
     report_files(context, plan);
 
@@ -462,13 +462,9 @@ async fn check_all(
 }
 
 /// Elects leaders uncleanly for topics that may lose records, and for topics that were created
-/// under faults. It is needed if a disk was replaced, a file was corrupted, or one of several disks
-/// may have been missing at a start: if the last leader's log was there, no replica is known to
-/// have everything.
+/// under faults, if a fault has made that necessary.
 async fn elect_uncleanly(context: &RunContext, plan: &Plan) -> Result<(), String> {
-    let destroys_synced_data = |fault: &Fault| fault.data_loss() >= DataLoss::Corruption;
-    let may_be_needed = plan.disks > 1 || plan.faults_of_nodes().any(destroys_synced_data);
-    if plan.nodes == 1 || !may_be_needed {
+    if !context.cluster.excuses.now().may_need_election() {
         return Ok(());
     }
 

@@ -38,6 +38,7 @@ use milena_log::meta_properties::MetaProperties;
 use milena_log::names::META_PROPERTIES;
 use milena_metalog::MetaLog;
 use milena_node::{Format, Formatting, InitialController};
+use milena_probe::audit;
 use milena_runtime::sync::Notify;
 use milena_runtime::{Runtime, select};
 use milena_types::{DirectoryId, ErrorCode, LeaderEpoch, NodeId, Offset, Uuid};
@@ -78,6 +79,10 @@ const CRAWL_BYTES_PER_SECOND: u64 = 200;
 const RESTART: Duration = Duration::from_millis(100);
 /// How many reasons for the end of each node a message shows.
 const END_REASONS_SHOWN: usize = 3;
+
+/// The text of the properties with which a node starts. `audit!` shows it in an `Option`, which is
+/// empty if a script gives the settings.
+pub struct Properties(pub String);
 
 /// The nodes and client machines. Clones share their state.
 #[derive(Clone)]
@@ -136,6 +141,8 @@ struct State {
     /// Client machines that stay broken forever, and how.
     broken_clients: BTreeMap<u16, String>,
     hindrances: Vec<(Hindered, Duration)>,
+    /// Until when a fault holds a task.
+    held_until: Duration,
 }
 
 /// The state of a node, or of an instance of a service.
@@ -609,15 +616,16 @@ impl Cluster {
             return self.boot_instance();
         }
 
-        match self.config_at(self.member(|member| member.starts)) {
-            Ok(config) => self.start_node(config),
+        let start = self.member(|member| member.starts);
+        match self.config_at(start) {
+            Ok(config) => self.start_node(config, Some(Properties(self.properties(start)))),
             Err(error) => self
                 .world
                 .fail("plan", format!("invalid node settings: {error}")),
         }
     }
 
-    fn start_node(&self, config: ServerConfig) {
+    fn start_node(&self, config: ServerConfig, properties: Option<Properties>) {
         let committed = self.metadata_reader.end();
         self.member(|member| {
             member.committed_at_start = committed;
@@ -630,11 +638,16 @@ impl Cluster {
         self.note_inherited_runs();
         self.note_kept_records();
 
+        let properties = Arc::new(properties);
         let cluster = self.clone();
         self.node.boot(start(move |runtime| {
             let cluster = cluster.clone();
             let config = config.clone();
-            async move { cluster.run_node(runtime, config).await }
+            let properties = properties.clone();
+            async move {
+                audit!(&*properties, ());
+                cluster.run_node(runtime, config).await;
+            }
         }));
     }
 

@@ -14,7 +14,6 @@ use milena_log::names::{
 use milena_types::Offset;
 use milena_world::DiskControl;
 
-use crate::plan::PlanPartition;
 use crate::plan::topics::{OF_STEPS, RECREATED_TOPICS};
 
 /// The length of a batch before its records.
@@ -154,16 +153,16 @@ fn end_of(bytes: &[u8], base: Offset, may_have_holes: bool) -> (Offset, bool) {
     (end, true)
 }
 
-/// A file of `tp` and a bit in it that belongs to records of a batch below `point`. `which` selects
+/// A file in `dir` and a bit in it that belongs to records of a batch below `point`. `which` selects
 /// the bit.
 pub(crate) fn records_below(
     disk: &DiskControl,
-    tp: PlanPartition,
+    dir: &str,
     point: Offset,
     which: u64,
 ) -> Option<(String, u64)> {
     let mut found = Vec::new();
-    for (_, path) in segments(disk, &tp.to_string()) {
+    for (_, path) in segments(disk, dir) {
         let batches = disk
             .with_durable(&path, |bytes| batches_below(bytes, point))
             .unwrap_or_default();

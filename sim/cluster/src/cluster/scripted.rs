@@ -34,6 +34,6 @@ impl Cluster {
         if is_first {
             self.watch_recovery_points();
         }
-        self.start_node(config);
+        self.start_node(config, None);
     }
 }

@@ -8,7 +8,7 @@ use crate::cluster::Cluster;
 use crate::fault::impact::Impact;
 use crate::fault::{Chance, Family, Kind, kind};
 use crate::plan::Args;
-use crate::plan::typed::arguments;
+use crate::plan::typed::{Arguments, arguments};
 
 /// The machine of client `client`; -1 is the node.
 fn machine(cluster: &Cluster, client: i64) -> Node {
@@ -58,7 +58,11 @@ pub(super) const FAMILY: Family = Family {
     kinds: &[
         Kind {
             may_be_silent: false,
-            impact: |_| Impact::Clock,
+            // Only the clock of a coordinator times a transaction out.
+            impact: |args| match Jump::of(args).client {
+                -1 => Impact::Clock,
+                _ => Impact::Nothing,
+            },
             ..kind!("clock-jump", Jump, jump)
         },
         kind!("clock-drift", Drift, drift),

@@ -11,7 +11,7 @@ use milena_types::Offset;
 use crate::oracle::Audit;
 use crate::oracle::state::written::Batches;
 
-pub(super) type GroupDecision = Decision<milena_group::Request, GroupsOutcome>;
+pub(in crate::oracle) type GroupDecision = Decision<milena_group::Request, GroupsOutcome>;
 
 /// The model of one coordinator, from its load on.
 pub(super) trait Model: Sized {
@@ -70,7 +70,7 @@ where
 }
 
 /// The settings and the metadata with which a group coordinator has decided.
-pub(super) fn surroundings_of(
+pub(in crate::oracle) fn surroundings_of(
     decision: &GroupDecision,
 ) -> &(milena_group::Settings, Arc<dyn Cluster>) {
     let surroundings = decision.surroundings.downcast_ref();

@@ -15,7 +15,7 @@
 //! | `groups`, `offsets`, `transactions` | the decisions of coordinators |
 
 pub(super) mod cleaning;
-mod coordinators;
+pub(super) mod coordinators;
 pub(super) mod deletion;
 pub(super) mod deliveries;
 pub(super) mod fetches;

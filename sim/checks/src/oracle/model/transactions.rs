@@ -39,7 +39,8 @@ pub(crate) const RULE: Rule = Rule {
     holds: WITHIN_PROMISES,
 };
 
-type TransactionDecision = Decision<Request, Outcome<Record, u64, Reply, Job>>;
+pub(in crate::oracle) type TransactionDecision =
+    Decision<Request, Outcome<Record, u64, Reply, Job>>;
 
 /// Creates it for a run of a plan.
 pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {

@@ -118,7 +118,7 @@ impl Contained {
                 *self.unclaimed.entry(audit.node.index()).or_default() += 1;
             }
             Owner::Coordinator => _ = self.reloading.insert(audit.node.world().running_task()),
-            Owner::Queue => {}
+            Owner::Queue | Owner::MetadataLog => {}
             // A round looks at the result of its `verify!` itself.
             Owner::Tiering => return Ok(()),
         }

@@ -1,22 +1,30 @@
-//! A log deletes and compacts by settings that somebody has asked for (D6). The model judges retention
-//! and cleaning by the settings of the log, so without this rule a wrong one would justify itself.
+//! Logs, coordinators and queues work with settings that somebody has asked for (D6). The model judges
+//! each of them by its own settings, so without this rule a wrong one would justify itself.
 //!
 //! A request without an answer allows its value beside the earlier ones. So does an acknowledged one,
 //! since brokers hear of it one after the other. Once they have settled, the earlier ones are wrong.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use milena_broker::{Occasion, ShareDecision};
+use milena_group::Groups;
 use milena_log::clean::{CleanRules, DirtySection};
 use milena_log::names::is_future_dir;
 use milena_log::{Log, LogStep};
 use milena_metadata::ConfigResource;
+use milena_share::partition::SharePartition;
+use milena_transaction::Transactions;
 use milena_types::{Timestamp, TopicId};
-use milena_wire::Str;
 use milena_wire::messages::alter_configs_request::AlterConfigsRequest;
 use milena_wire::messages::create_topics_request::CreateTopicsRequest;
 use milena_wire::messages::incremental_alter_configs_request::IncrementalAlterConfigsRequest;
+use milena_wire::{ApiKey, Str};
 
+use crate::cluster::Properties;
 use crate::observation::{Call, Observation, Reply};
+use crate::oracle::model::coordinators::{GroupDecision, surroundings_of};
+use crate::oracle::model::transactions::TransactionDecision;
 use crate::oracle::state::AUDIT;
 use crate::oracle::{Audit, Oracle, Rule, Verdict, WITHIN_PROMISES};
 use crate::plan::{Args, Plan};
@@ -24,17 +32,18 @@ use crate::plan::{Args, Plan};
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "settings-asked",
-    promise: "A log deletes and compacts by settings that a client has asked for, or by the defaults",
+    promise: "Logs, coordinators and queues work with settings that a client or the properties of their \
+              node have asked for, or with the defaults",
     guarantees: &["D6"],
     observes: &["Asked", "Answered", "Settled", AUDIT],
     holds: WITHIN_PROMISES,
 };
 
-/// A setting of topics whose value is a number.
+/// A setting of topics or groups whose value is a number.
 #[derive(Clone, Copy)]
 struct Key {
     name: &'static str,
-    /// The beginning of the keys of brokers that a topic inherits it from.
+    /// The beginning of the keys of brokers that it is inherited from.
     inherited: &'static str,
     /// Kafka's default.
     default: i64,
@@ -60,7 +69,25 @@ const MIN_LAG_MS: Key = Key {
     inherited: "log.cleaner.min.compaction.lag.ms",
     default: 0,
 };
-const KEYS: [Key; 4] = [
+const LOCK_MS: Key = Key {
+    name: "share.record.lock.duration.ms",
+    inherited: "group.share.record.lock.duration.ms",
+    default: 30_000,
+};
+const DELIVERY_LIMIT: Key = Key {
+    name: "share.delivery.count.limit",
+    inherited: "group.share.delivery.count.limit",
+    default: 5,
+};
+const BACKOFF_MS: Key = Key {
+    name: "share.retry.backoff.ms",
+    inherited: "group.share.retry.backoff.ms",
+    default: 0,
+};
+const KEYS: [Key; 7] = [
+    LOCK_MS,
+    DELIVERY_LIMIT,
+    BACKOFF_MS,
     RETENTION_MS,
     RETENTION_BYTES,
     DELETE_RETENTION_MS,
@@ -87,6 +114,12 @@ struct SettingsAsked {
     created: BTreeMap<TopicId, (Str, Change)>,
     /// By the name of their topic. A late request may also change the next topic of that name.
     alterations: BTreeMap<Str, Vec<Change>>,
+    /// By the id of their group.
+    of_groups: BTreeMap<Str, Vec<Change>>,
+    /// When each CreateTopics request was sent, by its number.
+    creations_asked: BTreeMap<u64, u64>,
+    /// The numbers among the properties of the process on each machine.
+    properties: BTreeMap<usize, BTreeMap<String, i64>>,
     /// The keys that any broker may have.
     of_brokers: Vec<String>,
     /// Whether users send requests that are not observed. They change only `delete.retention.ms`.
@@ -115,6 +148,23 @@ impl Oracle for SettingsAsked {
     }
 
     fn audit(&mut self, audit: &Audit) -> Verdict {
+        if let Some((properties, ())) = audit.of::<Option<Properties>, ()>() {
+            let machine = audit.node.index();
+            self.properties.remove(&machine);
+            self.properties
+                .insert(machine, numbers_in(properties.as_ref()?));
+            return None;
+        }
+        if let Some((_, decision)) = audit.of::<Groups, GroupDecision>() {
+            return self.check_group_coordinator(audit, decision);
+        }
+        if let Some((_, decision)) = audit.of::<Transactions, TransactionDecision>() {
+            return self.check_transaction_coordinator(audit, decision);
+        }
+        if let Some((core, decision)) = audit.of::<SharePartition, ShareDecision>() {
+            return self.check_queue(audit, core, decision);
+        }
+
         if let Some((log, LogStep::Retains(_))) = audit.of::<Log, LogStep>() {
             let retention = log.config().retention;
             let values = [
@@ -137,6 +187,10 @@ impl Oracle for SettingsAsked {
 
 impl SettingsAsked {
     fn asked(&mut self, call: &Call, tick: u64) {
+        if call.api == ApiKey::CreateTopics {
+            self.creations_asked.insert(call.number, tick);
+        }
+
         let mut asked = Vec::new();
         if let Some(request) = call.request::<AlterConfigsRequest>()
             && !request.validate_only
@@ -164,17 +218,22 @@ impl SettingsAsked {
         }
 
         for (kind, name, given, replaces_all) in asked {
-            if kind == ConfigResource::BROKER {
-                let keys = given.iter().map(|(key, _)| key.to_string());
-                self.of_brokers.extend(keys);
-            } else if kind == ConfigResource::TOPIC {
-                self.alterations.entry(name).or_default().push(Change {
-                    call: call.number,
-                    asked: tick,
-                    acknowledged: None,
-                    values: values_in(&given, replaces_all),
-                });
-            }
+            let changes = match kind {
+                ConfigResource::TOPIC => &mut self.alterations,
+                ConfigResource::GROUP => &mut self.of_groups,
+                ConfigResource::BROKER => {
+                    let keys = given.iter().map(|(key, _)| key.to_string());
+                    self.of_brokers.extend(keys);
+                    continue;
+                }
+                _ => continue,
+            };
+            changes.entry(name).or_default().push(Change {
+                call: call.number,
+                asked: tick,
+                acknowledged: None,
+                values: values_in(&given, replaces_all),
+            });
         }
     }
 
@@ -201,7 +260,11 @@ impl SettingsAsked {
                 self.created.insert(answer.topic_id, (topic.name, creation));
             }
         } else if reply.errors.is_empty() {
-            for change in self.alterations.values_mut().flatten() {
+            let all = self
+                .alterations
+                .values_mut()
+                .chain(self.of_groups.values_mut());
+            for change in all.flatten() {
                 if change.call == reply.call.number {
                     change.acknowledged = Some(tick);
                 }
@@ -256,6 +319,153 @@ impl SettingsAsked {
         let values = changes.iter().map(|change| change.values[key.name]);
         values.map(|value| value.or(default)).collect()
     }
+}
+
+/// The settings of coordinators and queues.
+impl SettingsAsked {
+    fn check_group_coordinator(&self, audit: &Audit, decision: &GroupDecision) -> Verdict {
+        if !matches!(decision.occasion, Occasion::Activation) {
+            return None;
+        }
+
+        // Nobody has altered the group without a name.
+        let (settings, cluster) = surroundings_of(decision);
+        let group = cluster.group_config("");
+        let retention_minutes = millis(settings.offsets_retention) / 60_000;
+        let values = [
+            ("offsets.retention.minutes", 10_080, retention_minutes),
+            (
+                "offsets.retention.check.interval.ms",
+                600_000,
+                millis(settings.offsets_retention_check_interval),
+            ),
+            (
+                "group.consumer.session.timeout.ms",
+                45_000,
+                millis(group.consumer.session_timeout),
+            ),
+            (
+                "group.share.session.timeout.ms",
+                45_000,
+                millis(group.share.session_timeout),
+            ),
+            (
+                "group.streams.session.timeout.ms",
+                45_000,
+                millis(group.streams.session_timeout),
+            ),
+        ];
+        self.check_properties(audit, &values)
+    }
+
+    fn check_transaction_coordinator(
+        &self,
+        audit: &Audit,
+        decision: &TransactionDecision,
+    ) -> Verdict {
+        if !matches!(decision.occasion, Occasion::Activation) {
+            return None;
+        }
+
+        let settings: &milena_transaction::Settings = decision.surroundings.downcast_ref()?;
+        let values = [
+            (
+                "transactional.id.expiration.ms",
+                604_800_000,
+                millis(settings.id_expiration),
+            ),
+            (
+                "transaction.abort.timed.out.transaction.cleanup.interval.ms",
+                10_000,
+                millis(settings.timeout_check_interval),
+            ),
+            (
+                "transaction.remove.expired.transaction.cleanup.interval.ms",
+                3_600_000,
+                millis(settings.expiration_check_interval),
+            ),
+        ];
+        self.check_properties(audit, &values)
+    }
+
+    /// Takes keys that only the properties of a node can set, each with Kafka's default and the value
+    /// that is used.
+    fn check_properties(&self, audit: &Audit, values: &[(&str, i64, i64)]) -> Verdict {
+        let properties = self.properties.get(&audit.node.index())?;
+        for (key, default, value) in values {
+            let asked = properties.get(*key).unwrap_or(default);
+            if value != asked {
+                return Some(Err(format!(
+                    "a coordinator works with {key}={value}, and {asked} was asked for"
+                )));
+            }
+        }
+        Some(Ok(()))
+    }
+
+    fn check_queue(
+        &self,
+        audit: &Audit,
+        core: &SharePartition,
+        decision: &ShareDecision,
+    ) -> Verdict {
+        let queue = &decision.epochs.key;
+        let properties = self.properties.get(&audit.node.index())?;
+        let (_, creation) = self.created.get(&queue.topic_id)?;
+        let created_after = *self.creations_asked.get(&creation.call)?;
+        if self.has_unseen_clients {
+            return None;
+        }
+
+        let settings = core.settings();
+        let changes = self.of_groups.get(&queue.group_id);
+        let changes = changes.map_or(&[][..], Vec::as_slice);
+        for (key, value) in [
+            (LOCK_MS, millis(settings.lock_duration)),
+            (DELIVERY_LIMIT, settings.delivery_count_limit.into()),
+            (BACKOFF_MS, millis(settings.retry_backoff)),
+        ] {
+            let inherited = properties.get(key.inherited).unwrap_or(&key.default);
+            let allowed = allowed_in_group(changes, key, *inherited, created_after);
+            if !allowed.contains(&value) {
+                return Some(Err(format!(
+                    "the group {} works with {}={value}, and only {allowed:?} was asked for",
+                    queue.group_id, key.name
+                )));
+            }
+        }
+        Some(Ok(()))
+    }
+}
+
+/// The values of `key` that a group may have for a topic that was created after `created_after`. A
+/// broker that knows this topic also knows the changes that were acknowledged before.
+fn allowed_in_group(changes: &[Change], key: Key, inherited: i64, created_after: u64) -> Vec<i64> {
+    let mut allowed = Vec::new();
+    let mut may_inherit = true;
+    for change in changes {
+        if let Some(value) = change.values.get(key.name) {
+            allowed.push(value.unwrap_or(inherited));
+            may_inherit &= change.acknowledged.is_none_or(|time| time > created_after);
+        }
+    }
+
+    if may_inherit {
+        allowed.push(inherited);
+    }
+    allowed
+}
+
+fn millis(span: Duration) -> i64 {
+    span.as_millis() as i64
+}
+
+/// The properties whose values are numbers. The last line of a key counts.
+fn numbers_in(Properties(text): &Properties) -> BTreeMap<String, i64> {
+    let pairs = text.lines().filter_map(|line| line.split_once('='));
+    pairs
+        .filter_map(|(key, value)| Some((key.trim().to_owned(), value.trim().parse().ok()?)))
+        .collect()
 }
 
 /// The values that a request gives to the [`KEYS`]. If it `replaces_all`, it removes the other ones.
@@ -366,6 +576,38 @@ mod tests {
         };
         let values = oracle.allowed(TopicId::ZERO, RETENTION_MS, settled);
         values.unwrap()
+    }
+
+    #[test]
+    fn a_queue_inherits_only_what_was_not_set_before_its_topic() {
+        let allowed = |acknowledged| {
+            let change = Change {
+                values: [(LOCK_MS.name, Some(7))].into(),
+                ..change(1, acknowledged, None)
+            };
+            allowed_in_group(&[change], LOCK_MS, 100, 5)
+        };
+        assert_eq!(allowed(Some(4)), [7]);
+        assert_eq!(allowed(Some(6)), [7, 100]);
+        assert_eq!(allowed(None), [7, 100]);
+    }
+
+    #[test]
+    fn a_coordinator_with_the_default_instead_of_a_property_is_reported() {
+        on_a_node(async |node| {
+            let audit = Audit {
+                node: &node,
+                state: &Some(Properties("a=1\nb=x\na=2\n".to_owned())),
+                step: &(),
+                written: &Default::default(),
+            };
+            let mut oracle = SettingsAsked::default();
+            oracle.audit(&audit);
+
+            let passes = |values| oracle.check_properties(&audit, &[values]).unwrap().is_ok();
+            assert!(passes(("a", 9, 2)) && passes(("c", 9, 9)));
+            assert!(!passes(("a", 9, 9)) && !passes(("c", 9, 2)));
+        });
     }
 
     #[test]

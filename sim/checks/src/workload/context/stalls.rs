@@ -12,7 +12,7 @@ use crate::fault::impact::Impact;
 use crate::observation::{Awaited, Observation, Stall};
 use crate::oracle::progress::disruptions::{Disruptions, Scope, Wait};
 use crate::oracle::progress::starvation::Backlogs;
-use crate::plan::{Fault, PlanPartition};
+use crate::plan::{DataLoss, Fault, PlanPartition};
 
 /// A shorter wait is reported only if it is the longest so far.
 const REPORTED_FROM: Duration = Duration::from_millis(200);
@@ -30,8 +30,8 @@ struct State {
     disruptions: Disruptions,
     /// When the plan's topics were there. Waiting for the first start of the cluster is no stall.
     began: Option<Duration>,
-    /// The nodes whose disks may fail.
-    failing: BTreeSet<usize>,
+    /// The nodes with a fault that lets a disk fail, if it meets its operation.
+    endangered: BTreeSet<u16>,
     /// The client machines that are broken forever.
     broken: BTreeSet<usize>,
     /// How many faults make a node slow now.
@@ -53,10 +53,6 @@ impl Stalls {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn failing_nodes(&self) -> BTreeSet<usize> {
-        self.lock().failing.clone()
-    }
-
     /// Begins the measurement, unless it has begun.
     pub(crate) fn begin(&self, now: Duration) {
         self.lock().began.get_or_insert(now);
@@ -76,15 +72,29 @@ impl Stalls {
         let from = state.began.unwrap_or(wait.to).max(wait.from);
         state.disruptions.stall(&Wait { from, ..*wait })
     }
-
-    /// Whether a fault makes some node slow.
-    pub(crate) fn is_slow(&self, now: Duration) -> bool {
-        let state = self.lock();
-        state.slow_faults > 0 || now < state.slow_until
-    }
 }
 
 impl RunContext {
+    /// The nodes on which a disk has failed, and may stay out of service.
+    pub(crate) fn failing_nodes(&self) -> BTreeSet<usize> {
+        let excuses = self.cluster.excuses.now();
+        let mut nodes = self.stalls.lock().endangered.clone();
+        nodes.retain(|node| excuses.has_failed_disk(*node));
+        nodes.into_iter().map(usize::from).collect()
+    }
+
+    /// Whether a fault makes some node slow.
+    pub(crate) fn is_slow(&self) -> bool {
+        let cluster = &self.cluster;
+        if cluster.holds_task() || cluster.excuses.now().has_destroyed_data() {
+            return true;
+        }
+
+        let now = cluster.world.now();
+        let state = self.stalls.lock();
+        state.slow_faults > 0 || now < state.slow_until
+    }
+
     /// How long the cluster takes to replace a silent node, which may be the active controller.
     pub(crate) fn failover(&self) -> Duration {
         let plan = self.cluster.plan();
@@ -123,7 +133,9 @@ impl RunContext {
             Impact::Nothing => {}
             Impact::Brief(span) => self.disrupt(Scope::All, span),
             Impact::Clock => drop(begin(Scope::Timeouts)),
-            Impact::Disk => drop(self.stalls.lock().failing.insert(usize::from(fault.node()))),
+            Impact::Disk => drop(self.stalls.lock().endangered.insert(fault.node())),
+            // What destroys data explains waiting only from its strike on.
+            Impact::Unbounded if fault.data_loss() >= DataLoss::Corruption => {}
             Impact::Unbounded => {
                 begin(Scope::All);
                 self.stalls.lock().slow_faults += 1;

@@ -99,7 +99,7 @@ fn name_in(quota: &ClientQuotaRecord, entity_type: &str) -> EntityName {
 /// not know yet that it was deposed. One that restarts answers users only after it has caught up.
 pub(super) fn controllers_must_know(context: &RunContext) -> Offset {
     let now = context.cluster.world.now();
-    let is_slow = context.stalls.is_slow(now);
+    let is_slow = context.is_slow();
     let lowest = context.cluster.lowest_high_watermark().filter(|_| !is_slow);
 
     context.users.with(|users| {

@@ -22,6 +22,8 @@ pub const NAME: &str = "broken-invariant";
 const OF_PARTITION: &str = "broken-partition";
 /// The kind for a state that is loaded again.
 const OF_STATE: &str = "broken-state";
+/// The kind for the metadata log, without which a node ends.
+const OF_METADATA_LOG: &str = "broken-metadata-log";
 
 /// The longest pause of a coordinator between two attempts to load.
 const RELOAD_PAUSE: Duration = Duration::from_secs(10);
@@ -30,7 +32,8 @@ const RELOAD_PAUSE: Duration = Duration::from_secs(10);
 pub(crate) const FAMILY: Family = Family {
     name: NAME,
     what: "a `verify!` fails as in production, and stops a partition, a coordinator, a share \
-           partition or a round of tiering; the last three fail again for a while",
+           partition or a round of tiering; the last three fail again for a while. One of the \
+           metadata log ends the node",
     counter: "did: broken-invariant",
     chance: Chance::Aimed,
     draw: |schedule| {
@@ -53,6 +56,12 @@ pub(crate) const FAMILY: Family = Family {
             impact: |_| Impact::Nothing,
             ..kind!(OF_STATE, BrokenState, break_state)
         },
+        Kind {
+            data_loss: DataLoss::Unclean,
+            target: Target::PartOfPlan,
+            impact: |_| Impact::Nothing,
+            ..kind!(OF_METADATA_LOG, BrokenMetadataLog, break_metadata_log)
+        },
     ],
 };
 
@@ -69,6 +78,8 @@ words! {
         Queue = "queue",
         /// A round of tiered storage.
         Tiering = "tiering",
+        /// The metadata log.
+        MetadataLog = "metadata-log",
     }
 }
 
@@ -97,12 +108,19 @@ arguments! {
     }
 }
 
+arguments! {
+    struct BrokenMetadataLog {
+        which: usize,
+    }
+}
+
 impl Owner {
     fn of(check: Check, lane: Lane) -> Option<Owner> {
         let mut path = check.module.split("::");
         Some(match (path.next()?, path.next()) {
-            // On the control lane it is the metadata log, without which a node ends.
             ("milena_log", _) if lane == Lane::Data => Owner::Log,
+            // Outside of an append, a failure in the metadata log ends the process with a panic.
+            _ if check.module == "milena_log::write::append" => Owner::MetadataLog,
             ("milena_replica", _) | ("milena_broker", Some("partition")) => Owner::Replica,
             ("milena_coordinator" | "milena_group" | "milena_transaction", _) => Owner::Coordinator,
             ("milena_share", _) => Owner::Queue,
@@ -120,8 +138,15 @@ pub fn draw(schedule: &mut FaultSchedule<'_>, of: Owner) {
         Owner::Coordinator => schedule.pick(&[1, 1, 3]),
         Owner::Queue => schedule.pick(&[3, 6]),
         Owner::Tiering => 1,
+        Owner::MetadataLog => 2,
     };
     let which = schedule.random.below(sites) as usize;
+
+    if of == Owner::MetadataLog {
+        let args = Args::from(BrokenMetadataLog { which });
+        let node = schedule.node();
+        return schedule.add(at, OF_METADATA_LOG, args.with("node", node));
+    }
 
     if matches!(of, Owner::Log | Owner::Replica) {
         let args = Args::from(BrokenPartition { which, of });
@@ -144,6 +169,10 @@ async fn break_partition(cluster: Cluster, args: BrokenPartition) {
 
 async fn break_state(cluster: Cluster, args: BrokenState) {
     spoil(cluster, args.of, args.which, args.us);
+}
+
+async fn break_metadata_log(cluster: Cluster, args: BrokenMetadataLog) {
+    spoil(cluster, Owner::MetadataLog, args.which, Duration::ZERO);
 }
 
 fn spoil(cluster: Cluster, owner: Owner, which: usize, span: Duration) {
@@ -178,10 +207,15 @@ fn spoil(cluster: Cluster, owner: Owner, which: usize, span: Duration) {
             );
             cluster.did(NAME);
         }
-        if let (Owner::Log | Owner::Replica, Machine::Node(number)) = (owner, cluster.machine()) {
-            cluster.excuses.note(Circumstance::StoppedReplica(number));
-        } else {
-            cluster.hinder(Hindered::UsersOfCoordinators, RELOAD_PAUSE);
+        match (owner, cluster.machine()) {
+            (Owner::Log | Owner::Replica, Machine::Node(number)) => {
+                cluster.excuses.note(Circumstance::StoppedReplica(number));
+            }
+            (Owner::MetadataLog, Machine::Node(number)) => {
+                let broken = Circumstance::BrokenMetadataLog(number, node.incarnation());
+                cluster.excuses.note(broken);
+            }
+            _ => cluster.hinder(Hindered::UsersOfCoordinators, RELOAD_PAUSE),
         }
         audit!(&Spoiled { owner, check }, ());
         true

@@ -12,11 +12,11 @@ use std::time::Duration;
 
 use milena_world::{Hold, digest};
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Hindered};
 use crate::fault::impact::Impact;
 use crate::fault::{Chance, Family, Kind, Target, kind};
 use crate::plan::typed::arguments;
-use crate::plan::{DataLoss, Fault};
+use crate::plan::{DataLoss, Fault, Machine};
 
 /// The task goes on afterwards.
 pub const HOLD: &str = "hold-task";
@@ -69,18 +69,18 @@ pub(crate) const FAMILY: Family = Family {
     kinds: &[
         Kind {
             target: Target::PartOfPlan,
-            impact: |_| Impact::Slow(Duration::ZERO),
+            impact: |_| Impact::Nothing,
             ..kind!(HOLD, HoldTask, hold_and_release)
         },
         Kind {
             target: Target::PartOfPlan,
-            impact: |_| Impact::Slow(Duration::ZERO),
+            impact: |_| Impact::Nothing,
             data_loss: DataLoss::Unsynced,
             ..kind!(HOLD_THEN_POWER, HoldTask, hold_and_cut_power)
         },
         Kind {
             target: Target::PartOfPlan,
-            impact: |_| Impact::Slow(Duration::ZERO),
+            impact: |_| Impact::Nothing,
             ..kind!(HOLD_IN_WAIT, HoldWait, hold_in_wait)
         },
     ],
@@ -177,6 +177,10 @@ async fn hold(
     };
 
     cluster.did("held a task");
+    if matches!(cluster.machine(), Machine::Node(_)) {
+        let span = span.min(end.saturating_sub(world.now()));
+        cluster.hinder(Hindered::UsersOfSlowNode, span);
+    }
     wait(span).await;
     Some(held)
 }
