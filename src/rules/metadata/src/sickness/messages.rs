@@ -31,12 +31,8 @@ pub struct Symptoms {
     pub min_insync_replicas: usize,
     /// Whether it may have acknowledged records that no follower has. Only a broker of an earlier
     /// release, which knows no handovers, says no. A controller of such a release keeps a leader
-    /// that says yes and seems to have no claims.
+    /// that says yes.
     pub acknowledges_alone: Option<bool>,
-    /// While it is sidelined: the partitions that it believes it leads. Earlier releases must not
-    /// read them, or they would replace it without asking.
-    #[serde(rename = "leads", alias = "claims")]
-    pub claims: Vec<LeaderClaim>,
     /// The handovers that it was asked for, until it knows of a later leader epoch.
     pub handovers: Vec<Handover>,
 }
@@ -97,7 +93,7 @@ pub struct Verdict {
     pub restarting: Vec<Sidelined>,
     /// The handovers that this broker is asked for. All others are withdrawn, or their claims are over.
     pub handovers: Vec<Handover>,
-    /// The claims that are over. A broker with a sick disk may be unable to apply that metadata.
+    /// The handovers that are over. A broker with a sick disk may be unable to apply that metadata.
     pub deposed: Vec<LeaderClaim>,
     /// The offset of the controller's last metadata record.
     pub metadata_offset: i64,

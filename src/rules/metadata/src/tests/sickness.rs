@@ -294,7 +294,11 @@ fn a_sick_leader_is_told_why_and_what_it_no_longer_leads() {
     let mut world = World::of_three();
     let claim = world.claim("t");
     let claiming = |health| Symptoms {
-        claims: vec![claim],
+        handovers: vec![Handover {
+            claim,
+            request: 0,
+            is_ready: false,
+        }],
         ..symptoms(1, health)
     };
     assert_eq!(world.report(1, &claiming(Well)).deposed, []);

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_history::EventKind;
-use milena_metadata::{BrokerCondition, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict};
+use milena_metadata::{BrokerCondition, Sickness, Sidelined, Symptoms, Verdict};
 use milena_metrics::{Metric, Report};
 use milena_rpc::ConnectionInfo;
 use milena_runtime::{Lane, Meter, Runtime, Shared};
@@ -25,7 +25,6 @@ use crate::metadata_view::MetadataView;
 use crate::partition::holds::Holds;
 use crate::recorder::Recorder;
 use crate::registration::Registration;
-use crate::snapshot::Hosted;
 use disk_watch::DiskWatch;
 use handovers::{Handovers, online};
 use peer_probes::PeerProbes;
@@ -148,9 +147,6 @@ impl SicknessWatch {
             }
         }
 
-        if !self.own_sidelined().is_empty() {
-            symptoms.claims = self.claims();
-        }
         let snapshot = self.metadata.snapshot_now();
         symptoms.handovers = self.handovers.advance(&snapshot, self.runtime.clock.now());
         Some(symptoms)
@@ -285,27 +281,6 @@ impl SicknessWatch {
         };
         let waited = self.runtime.clock.now().since(since);
         self.metadata.offset().get() < offset && waited >= METADATA_DELAY_MAX
-    }
-
-    /// The partitions that this broker leads, and that have another replica in sync.
-    fn claims(&self) -> Vec<LeaderClaim> {
-        let snapshot = self.metadata.snapshot_now();
-        let mut claims = Vec::new();
-        for hosted in snapshot.hosted.values() {
-            let Hosted::Online(partition) = hosted else {
-                continue;
-            };
-
-            let standing = partition.standing();
-            if standing.leads.is_some_and(|(_, isr)| isr.len() > 1) {
-                claims.push(LeaderClaim {
-                    topic: partition.id.topic_id.0,
-                    partition: partition.id.partition.get(),
-                    epoch: standing.leader_epoch.get(),
-                });
-            }
-        }
-        claims
     }
 
     /// Tells the log and `milena doctor` what is sidelined of this broker now, if that has changed.

@@ -32,8 +32,7 @@ pub(crate) fn judge_symptoms(
         return (!sidelines.current().is_empty()).then(|| sidelines.verdict(NodeId(broker)));
     };
 
-    let mut deposed = symptoms.claims.clone();
-    deposed.extend(symptoms.handovers.iter().map(|handover| handover.claim));
+    let mut deposed = Vec::from_iter(symptoms.handovers.iter().map(|handover| handover.claim));
     deposed.retain(|claim| {
         let partition = image.partition(Uuid(claim.topic), PartitionIndex(claim.partition));
         partition.is_some_and(|partition| partition.leader_epoch.get() > claim.epoch)
