@@ -98,12 +98,12 @@ impl<'a> Certificate<'a> {
         self.x509.public_key().raw
     }
 
-    /// Whether ring can sign with a key of this kind and size.
+    /// Whether this side can sign with a key of this kind and size.
     pub(crate) fn has_supported_key(&self) -> bool {
         const ED25519_BYTES: usize = 32;
         match self.x509.public_key().parsed() {
             Ok(PublicKey::RSA(key)) => (2048..=4096).contains(&key.key_size()),
-            Ok(PublicKey::EC(point)) => matches!(point.key_size(), 256 | 384),
+            Ok(PublicKey::EC(_)) => !matches!(self.key_kind(), KeyKind::Unsupported(_)),
             _ => self.public_key().len() == ED25519_BYTES,
         }
     }
