@@ -1,5 +1,6 @@
 //! Seeds whose only fault is a node that falls sick and stays so. Other faults are too short for
-//! the controller to sideline a broker. Further seeds put a quiet cluster under a strain.
+//! the controller to sideline a broker. Further seeds put a quiet cluster under a strain,
+//! or compare an incident with and without sidelining.
 
 use milena_world::{Ratio, Salt, Stream};
 
@@ -7,6 +8,7 @@ use super::{Focus, is_large};
 use crate::fault::process::sickness;
 use crate::plan::act::{MOVE_DIRECTORY, REASSIGN, VOTERS};
 use crate::plan::{Act, Plan};
+use crate::workload::operation::incident::{self, Incident};
 use crate::workload::operation::strain::{self, Strain, StrainArgs};
 
 /// How many large seeds are such: without a focus, and of those about replication.
@@ -51,15 +53,17 @@ pub(super) fn add_sickness(plan: &mut Plan, share: Ratio) {
     }
 }
 
-/// The plan of a seed with a strain. It has the default timeouts, which its checks assume.
+/// The plan of a seed with a strain or an incident. It has the default timeouts, which its checks assume.
 pub(super) fn draw_strain(seed: u64, nodes: u16, focus: Focus) -> Option<Plan> {
-    let share = match focus {
-        Focus::Unfocused if is_large(seed) => Ratio::new(1, 12),
-        Focus::Replication => Ratio::new(1, 6),
+    let (share, incident_share) = match focus {
+        Focus::Unfocused if is_large(seed) => (Ratio::new(1, 12), Ratio::new(1, 12)),
+        Focus::Replication => (Ratio::new(1, 6), Ratio::new(1, 8)),
         _ => return None,
     };
     let random = &mut Stream::new(seed, Salt::Faults, "strain");
-    if nodes < 3 || !random.chance(share) {
+    let incidents = &mut Stream::new(seed, Salt::Faults, "incident");
+    let has_strain = random.chance(share);
+    if nodes < 3 || !(has_strain || incidents.chance(incident_share)) {
         return None;
     }
 
@@ -75,8 +79,12 @@ pub(super) fn draw_strain(seed: u64, nodes: u16, focus: Focus) -> Option<Plan> {
     );
     let mut plan: Plan = text.parse().expect("the plan is valid");
 
-    let how = Strain::ALL[random.below(Strain::ALL.len() as u64) as usize];
-    plan.acts
-        .push(Act::new(0, 0, strain::OPERATION.name, StrainArgs { how }));
+    let act = if has_strain {
+        let how = Strain::ALL[random.below(Strain::ALL.len() as u64) as usize];
+        Act::new(0, 0, strain::OPERATION.name, StrainArgs { how })
+    } else {
+        Act::new(0, 0, incident::OPERATION.name, Incident::draw(incidents))
+    };
+    plan.acts.push(act);
     Some(plan)
 }

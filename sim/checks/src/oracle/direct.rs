@@ -7,6 +7,7 @@ pub const OF_PHASES: &[Rule] = &[
     SICK_MINORITY,
     BUSY_CLUSTER,
     LONE_RECORDS,
+    EARLY_ACTION,
     SKIPPED_JOB,
     SET_ASIDE,
     STARVATION,
@@ -25,6 +26,10 @@ pub(crate) const BUSY_CLUSTER: Rule = rule(
 pub(crate) const LONE_RECORDS: Rule = rule(
     "lone-records",
     "What a sick leader has acknowledged with acks=1 stays in its topic, whether it hands over or not",
+);
+pub(crate) const EARLY_ACTION: Rule = rule(
+    "early-action",
+    "Sidelining lengthens no writer's outage by more than a session timeout",
 );
 pub(crate) const SKIPPED_JOB: Rule = rule(
     "skipped-job",

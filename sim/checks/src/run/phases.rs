@@ -25,7 +25,7 @@ use super::queues::{check_growing_queue, check_lossy_queue, check_queues, start_
 use super::security::check_security;
 use super::shared_limits::check_shared_limits;
 use super::tiering::TierWatch;
-use super::timed_lines::{start_acts, start_faults};
+use super::timed_lines::{comes_last, start_acts, start_faults};
 use super::transactions::{check_transactions, transactions_end};
 use super::wait::{POLL_INTERVAL, TIMEOUT, in_time, last_client, until};
 use crate::cluster::Cluster;
@@ -39,7 +39,7 @@ use crate::plan::act::retention_ms;
 use crate::plan::topics::COMPACTED;
 use crate::plan::{Damage, Fault, Last, Plan, PlanPartition, ReaderKind};
 use crate::probes::HEARTBEAT_LEFT_OUT;
-use crate::workload::operation::{steps, strain};
+use crate::workload::operation::steps;
 use crate::workload::{
     RunContext, companion, create_topics, epoch_of_first, perform, probe, produce, read, read_all,
     read_back, read_lives, replicas, report_epochs, report_files, show_configs, show_topics,
@@ -451,7 +451,7 @@ async fn check_all(
     }
 
     for act in &plan.acts {
-        if act.kind == strain::OPERATION.name {
+        if comes_last(act) {
             let (runtime, _) = last_client(context);
             perform(act, context, &runtime).await;
         }

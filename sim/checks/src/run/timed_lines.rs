@@ -5,7 +5,7 @@ use milena_runtime::Lane;
 use crate::facts;
 use crate::plan::drills::OF_OPERATORS;
 use crate::plan::{Act, Fault, Plan};
-use crate::workload::operation::strain;
+use crate::workload::operation::{incident, strain};
 use crate::workload::{RunContext, perform};
 
 pub(super) fn start_faults(context: &RunContext, plan: &Plan) {
@@ -22,12 +22,15 @@ fn start_fault(context: RunContext, fault: Fault) {
     });
 }
 
+/// Whether `act` waits until the other checks have passed.
+pub(super) fn comes_last(act: &Act) -> bool {
+    [strain::OPERATION.name, incident::OPERATION.name].contains(&act.kind.as_str())
+}
+
 pub(super) fn start_acts(context: &RunContext, plan: &Plan) {
     // These belong to the precautions, or to the last phase.
     let mut acts = plan.acts.clone();
-    acts.retain(|act| {
-        !OF_OPERATORS.contains(&act.kind.as_str()) && act.kind != strain::OPERATION.name
-    });
+    acts.retain(|act| !OF_OPERATORS.contains(&act.kind.as_str()) && !comes_last(act));
 
     let cluster = &context.cluster;
     let context = context.clone();

@@ -31,6 +31,22 @@ impl World {
         state.note(DRIVER, "alias", &numbers, || host.to_owned());
     }
 
+    /// Lets the name of `named` lead to another node, or to none, for all others among `askers`.
+    pub fn misname(&self, named: &Node, askers: &[Node], instead: Option<&Node>) {
+        let host = named.name();
+        let mut state = self.lock();
+        for asker in askers.iter().filter(|asker| asker.index() != named.index()) {
+            let key = (asker.index(), named.index());
+            state.net.wrong_names.insert(key, instead.map(Node::index));
+        }
+        state.note(DRIVER, "misname", &[named.index() as u64], || host);
+    }
+
+    /// Undoes [`World::misname`] for all names.
+    pub fn repair_names(&self) {
+        self.lock().net.wrong_names.clear();
+    }
+
     /// Delays one of the connections between `from` and `to`, selected by `which`: what `from`
     /// sends on it arrives at `until` or later. False if there is none.
     pub fn hold_connection(&self, from: &Node, to: &Node, which: u64, until: Duration) -> bool {

@@ -8,6 +8,7 @@ mod connection;
 pub(crate) mod cores;
 mod expect_no_loss;
 pub(crate) mod group;
+pub(crate) mod incident;
 pub(crate) mod near_limit;
 mod omitted;
 pub(crate) mod placement;
@@ -120,6 +121,7 @@ static TABLE: &[&Operation] = &[
     &expect_no_loss::OPERATION,
     &group::group_member::OPERATION,
     &steps::stories::HEARTBEATS,
+    &incident::OPERATION,
     &transaction::late_requests::OPERATION,
     &connection::malformed::OPERATION,
     &connection::monitor::OPERATION,

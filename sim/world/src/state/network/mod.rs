@@ -94,6 +94,8 @@ pub(crate) struct Net {
     pub(crate) listening: BTreeMap<(usize, u16), Listening>,
     pub(crate) conns: BTreeMap<u64, Conn>,
     pub(crate) aliases: BTreeMap<String, usize>,
+    /// What the first node finds under the name of the second one, if that is wrong.
+    pub(crate) wrong_names: BTreeMap<(usize, usize), Option<usize>>,
     /// In a stepped world, all connections that were ever made, by the port of their server.
     pub(crate) opened: BTreeMap<u16, Vec<u64>>,
     next_port: u16,
@@ -142,7 +144,8 @@ impl State {
 
         let mut nodes = DRIVER + 1..self.nodes.len();
         if let Some(node) = nodes.clone().find(|node| &*self.nodes[*node].name == host) {
-            return Some(node);
+            let wrong = self.net.wrong_names.get(&(from, node));
+            return wrong.copied().unwrap_or(Some(node));
         }
         if let Some(node) = self.net.aliases.get(host) {
             return Some(*node);
