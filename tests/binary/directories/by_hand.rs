@@ -93,12 +93,15 @@ fn the_records_of_a_folder_that_is_away_are_kept_and_reported() {
     let node = Killed::new("folder-away");
     move_entry(&log_name(), &node.home, node.home.parent().unwrap());
 
+    let older_copy = format!("{}.{:032x}-stray", log_name(), u128::MAX);
+    fs::create_dir(node.home.join(&older_copy)).unwrap();
+
     let server = node.start();
     server.terminate();
     let (_, log) = server.ended();
     assert_contains(&log, "its folder was in no log directory");
 
-    let shelter = names_in(&node.home).find(|name| name.ends_with("-stray"));
+    let shelter = names_in(&node.home).find(|name| name.ends_with("-stray") && *name != older_copy);
     let files = entries(node.home.join(shelter.unwrap()));
     let kept = String::from_utf8_lossy(&fs::read(&files[0]).unwrap()).into_owned();
     assert_contains(&kept, node.written.lines().last().unwrap());

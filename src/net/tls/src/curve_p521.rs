@@ -21,6 +21,17 @@ pub(crate) static ALGORITHMS: WebPkiSupportedAlgorithms = WebPkiSupportedAlgorit
     mapping: &[(SCHEME, &[&Ecdsa::Sha512])],
 };
 
+/// What else can check `scheme` in TLS 1.2, where a scheme names only the hash and not the curve.
+pub(crate) fn in_tls12(
+    scheme: SignatureScheme,
+) -> &'static [&'static dyn SignatureVerificationAlgorithm] {
+    match scheme {
+        SignatureScheme::ECDSA_NISTP256_SHA256 => &[&Ecdsa::Sha256],
+        SignatureScheme::ECDSA_NISTP384_SHA384 => &[&Ecdsa::Sha384],
+        _ => &[],
+    }
+}
+
 /// Checks signatures with one hash.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Ecdsa {

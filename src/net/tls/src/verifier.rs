@@ -194,7 +194,8 @@ fn tls12_signature(
         .mapping
         .iter()
         .filter(|(scheme, _)| *scheme == signed.scheme)
-        .flat_map(|(_, algorithms)| algorithms.iter());
+        .flat_map(|(_, algorithms)| algorithms.iter())
+        .chain(crate::curve_p521::in_tls12(signed.scheme));
 
     if leaf.has_signed(message, signed.signature(), algorithms) {
         Ok(HandshakeSignatureValid::assertion())

@@ -4,7 +4,8 @@ use milena_types::{Offset, PartitionIndex, TopicName, Uuid};
 
 /// The file with the start offsets of the leader epochs.
 pub const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
-/// The file that confirms the start of a tiered log. In storage format 5, only it had that start.
+/// The file that confirms the start of a log that can be tiered. In storage format 5, only it had that
+/// start.
 pub const REMOTE_PART: &str = "remote-part-checkpoint";
 /// The next content of [`REMOTE_PART`], while such a log restarted after records in the store.
 pub const REMOTE_PART_NEXT: &str = "remote-part-checkpoint.next";

@@ -373,6 +373,20 @@ fn segments_that_were_deleted_just_before_tiering_began_stay_below_the_start() {
 }
 
 #[test]
+fn a_garbled_marker_does_not_lower_the_start_of_an_untiered_log() {
+    let disk = CrashDisk::new(0);
+    let mut log = log_of(&disk, WRITTEN.get());
+    block_on(log.raise_start(Offset(14), Offset(49))).unwrap();
+    block_on(log.close()).unwrap();
+    disk.plant(FORMAT_5_FILE, b"garbled");
+
+    let mounted = disk.mount();
+    let points = points(&mounted).unwrap();
+    let (log, _) = block_on(Log::open_with(&mounted, &points, DIR, SMALL, WRITTEN)).unwrap();
+    assert_eq!(starts(&log), (14, 14));
+}
+
+#[test]
 fn a_remote_part_that_was_forgotten_does_not_come_back_with_tiering() {
     let disk = closed_with_remote_part(0);
     let mounted = disk.mount();

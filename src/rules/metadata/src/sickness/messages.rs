@@ -2,9 +2,9 @@
 //! Apache Kafka ignores.
 
 use milena_types::{PartitionIndex, TopicIdPartition, Uuid};
+use milena_wire::UnknownTags;
 use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use milena_wire::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
-use milena_wire::{TaggedField, UnknownTags};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -29,9 +29,8 @@ pub struct Symptoms {
     pub is_blocked: bool,
     /// The `min.insync.replicas` of its own settings, which the metadata may not show.
     pub min_insync_replicas: usize,
-    /// Whether it may have acknowledged records that no follower has. Only a broker of an earlier
-    /// release, which knows no handovers, says no. A controller of such a release keeps a leader
-    /// that says yes.
+    /// Only for a controller of an earlier release, which knows no handovers. It keeps a leader that
+    /// says yes, and would replace any other without asking.
     pub acknowledges_alone: Option<bool>,
     /// The handovers that it was asked for, until it knows of a later leader epoch.
     pub handovers: Vec<Handover>,
@@ -79,7 +78,7 @@ pub struct Handover {
     pub claim: LeaderClaim,
     /// Tells this request from a withdrawn one, whose answer may still arrive.
     pub request: u64,
-    /// Whether all that the leader has acknowledged is committed, and it acknowledges nothing else.
+    /// Whether any successor has all that the leader has acknowledged, and it acknowledges nothing else.
     pub is_ready: bool,
 }
 
@@ -216,9 +215,7 @@ fn read<T: DeserializeOwned>(tags: &UnknownTags) -> Option<T> {
 
 fn write(value: &impl Serialize) -> UnknownTags {
     let json = serde_json::to_vec(value).expect("numbers and lists are valid JSON");
-    let data = json.into();
-    UnknownTags::from(vec![TaggedField {
-        tag: SICKNESS,
-        data,
-    }])
+    let mut tags = UnknownTags::default();
+    heartbeat_tags::add(&mut tags, SICKNESS, json.into());
+    tags
 }

@@ -207,10 +207,6 @@ impl Sidelines {
             return false;
         };
 
-        if report.symptoms.acknowledges_alone == Some(false) {
-            return true;
-        }
-
         let ready = &report.symptoms.handovers;
         let found = ready.binary_search_by_key(&claim, |handover| handover.claim);
         let asked = self.requests.get(&(leader, claim));

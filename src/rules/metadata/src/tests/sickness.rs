@@ -350,8 +350,8 @@ fn a_leader_is_replaced_only_after_it_has_agreed() {
 }
 
 #[test]
-fn a_leader_of_an_earlier_release_is_replaced_only_if_it_has_no_lone_records() {
-    for (acknowledges_alone, leader) in [(true, 1), (false, 2)] {
+fn a_leader_of_an_earlier_release_cannot_agree_and_stays() {
+    for acknowledges_alone in [true, false] {
         let mut world = World::of_three();
         let own = Symptoms {
             acknowledges_alone: Some(acknowledges_alone),
@@ -361,7 +361,7 @@ fn a_leader_of_an_earlier_release_is_replaced_only_if_it_has_no_lone_records() {
             world.live(1, [Paused, Well, Well]);
             world.report(1, &own);
         }
-        assert_eq!(world.leader_and_isr().0, leader);
+        assert_eq!(world.leader_and_isr().0, 1);
     }
 }
 

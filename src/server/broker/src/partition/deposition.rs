@@ -32,16 +32,22 @@ impl Partition {
                 return true;
             };
 
+            // Only the high watermark also counts a replica that is just joining the ISR.
+            let committed = state.replica.high_watermark().offset();
+            if committed < end {
+                return false;
+            }
+
             // Coordinators answer only for committed records.
-            let mut end = end;
-            if !is_internal(self.name.topic.as_str()) {
-                end = end.max(state.inherited_end);
+            let inherited = state.inherited_end;
+            if committed >= inherited || is_internal(self.name.topic.as_str()) {
+                return true;
             }
 
             // The own disk may hang with the last inherited records, which then never get committed.
+            // A replica joins only once it has them all.
             let followers = leadership.isr.len() - 1;
-            state.replica.high_watermark().offset() >= end
-                || (followers > 0 && state.replica.in_sync_at(end).len() == followers)
+            followers > 0 && state.replica.in_sync_at(inherited).len() == followers
         })
     }
 

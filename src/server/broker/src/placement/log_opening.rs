@@ -195,11 +195,19 @@ impl LogOpening {
         let (mut log, is_created) = opened?;
         if wanted.drops_remote_part() {
             audit!(&wanted.id, PartitionStep::DropsRemote(log.local_start()));
-            log.forget_remote_part().await?;
+            match log.forget_remote_part().await.map_err(OutOfService::from) {
+                // Only an open log can free a full disk.
+                Err(error) if error.no_space => {
+                    tracing::warn!(partition = %wanted.name, "no space to record the log start offset");
+                }
+                forgotten => forgotten?,
+            }
         }
 
         let should_exist = is_created && !wanted.replica.is_new;
-        let was_cut_short = !is_created && directory.journal().has_lost(log.dir());
+        // The log may have been moved by hand, away from the journal that it used.
+        let mut journals = self.directories.all().iter().map(LogDirectory::journal);
+        let was_cut_short = !is_created && journals.any(|journal| journal.has_lost(log.dir()));
         let was_replaced =
             directory.is_new_for(log.dir()) || self.was_on_replaced_disk(wanted.replica);
         let is_gone = was_cut_short || (should_exist && (was_missing || was_replaced));

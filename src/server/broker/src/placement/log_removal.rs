@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use milena_log::LogError;
 use milena_log::deletion::{RootEntry, delete_dir, move_aside_files, set_aside, what_is};
-use milena_log::names::{STRAY_DIR_SUFFIX, last_name_of};
+use milena_log::names::{STRAY_DIR_SUFFIX, last_name_of, rescue_id};
 use milena_probe::sometimes;
 use milena_runtime::{Entropy, io};
 use milena_types::{TopicId, Uuid};
@@ -97,12 +97,13 @@ impl LogRemoval {
         directory: &LogDirectory,
         dir: &str,
     ) -> io::Result<()> {
-        let to = last_name_of(dir, self.unique(), STRAY_DIR_SUFFIX);
+        let to = last_name_of(dir, rescue_id(self.unique()), STRAY_DIR_SUFFIX);
         if move_aside_files(directory.disk(), dir, &to).await? {
             tracing::warn!(
                 directory = directory.disk().path(),
                 "`{dir}` leaves this directory, and the records that it had set aside stay in `{to}`"
             );
+            directory.note_rescue(to);
         }
         Ok(())
     }

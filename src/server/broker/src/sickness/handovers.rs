@@ -153,13 +153,9 @@ fn lone_end(snapshot: &Snapshot, id: TopicIdPartition) -> Offset {
 
 /// The newest leader epoch of a partition that this broker has applied.
 fn known_epoch(snapshot: &Snapshot, id: TopicIdPartition) -> Option<LeaderEpoch> {
-    match online(snapshot, id) {
-        Some(partition) => Some(partition.standing().leader_epoch),
-        None => Some(
-            snapshot
-                .image
-                .partition(id.topic_id, id.partition)?
-                .leader_epoch,
-        ),
+    if let Some(partition) = online(snapshot, id) {
+        return Some(partition.standing().leader_epoch);
     }
+    let registered = snapshot.image.partition(id.topic_id, id.partition)?;
+    Some(registered.leader_epoch)
 }

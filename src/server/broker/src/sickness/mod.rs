@@ -36,6 +36,10 @@ const METADATA_DELAY_MAX: Duration = Duration::from_secs(1);
 /// without one. A client that keeps asking has found that they are wrong.
 const OUTDATED_ANSWERS_MAX: u32 = 3;
 
+const READMITTED: &str = "is no longer sidelined";
+const KEEPS_LEADING: &str =
+    "it keeps leading where no follower gets the records that it has taken with acks=1 or acks=0";
+
 const SIDELINED: Metric = Metric::gauge(
     "milena_broker_sidelined",
     "Whether replicas of this broker are kept out of their ISRs, since it or a disk is sick.",
@@ -63,7 +67,7 @@ pub(crate) struct SicknessWatch {
     min_insync_replicas: usize,
     handovers: Handovers,
     /// What the history was last told about this broker.
-    recorded: Shared<Option<String>>,
+    recorded: Shared<String>,
     /// A metadata offset of the controller, and when this broker heard of it.
     awaited: Shared<Option<(i64, Instant)>>,
     /// How often each connection has asked for metadata that was stuck.
@@ -105,7 +109,7 @@ impl SicknessWatch {
                 .try_into()
                 .unwrap_or(1),
             handovers: Handovers::new(runtime, holds),
-            recorded: runtime.shared(None),
+            recorded: runtime.shared(READMITTED.to_owned()),
             awaited: runtime.shared(None),
             outdated_answers: runtime.shared(BTreeMap::new()),
         }
@@ -159,18 +163,13 @@ impl SicknessWatch {
         });
         let is_stuck = is_confirmed && self.is_metadata_late();
 
-        let before = self.own_sidelined();
         let sick = [&verdict.sidelined[..], &verdict.restarting[..]].concat();
         self.metadata.publish_sickness(sick, is_stuck);
-        let after = self.own_sidelined();
-        if after != before {
-            let ids = after
-                .iter()
-                .filter_map(|case| case.directory)
-                .map(Uuid)
-                .collect();
-            self.directories.sidelined.with(|sick| *sick = ids).await;
-        }
+
+        let own = self.own_sidelined();
+        let ids = own.iter().filter_map(|case| case.directory.map(Uuid));
+        let ids = ids.collect();
+        self.directories.sidelined.with(|sick| *sick = ids).await;
 
         let applied = self.metadata.offset().get();
         self.awaited
@@ -190,7 +189,7 @@ impl SicknessWatch {
 
         let now = self.runtime.clock.now();
         self.handovers.follow(&verdict, &snapshot, now);
-        self.record(&after, self.handovers.is_any_stuck(now));
+        self.record(&own, self.handovers.is_any_stuck(now));
     }
 
     /// Whether the client that asks for leaders or coordinators must ask another broker.
@@ -294,26 +293,17 @@ impl SicknessWatch {
         }
         reasons.dedup();
 
-        let mut state = None;
-        if !reasons.is_empty() {
-            let mut what = format!("is sidelined because {}", reasons.join(", and "));
-            if keeps_leading {
-                what += "; it keeps leading where no follower gets the records that it has \
-                         taken with acks=1 or acks=0";
-            }
-            state = Some(what);
-        }
-
-        let replace = |recorded: &mut Option<String>| std::mem::replace(recorded, state.clone());
-        if self.recorded.with_now(replace) == state {
-            return;
-        }
-
-        let (kind, what) = match state {
-            Some(what) => (EventKind::Sidelined, what),
-            None => (EventKind::Readmitted, "is no longer sidelined".to_owned()),
+        let cause = format!("is sidelined because {}", reasons.join(", and "));
+        let (kind, what) = match (own, keeps_leading) {
+            ([], _) => (EventKind::Readmitted, READMITTED.to_owned()),
+            (_, false) => (EventKind::Sidelined, cause),
+            (_, true) => (EventKind::Sidelined, format!("{cause}; {KEEPS_LEADING}")),
         };
-        tracing::warn!("this broker {what}");
-        self.recorder.record_own(kind, None, &what);
+
+        let replace = |recorded: &mut String| std::mem::replace(recorded, what.clone());
+        if self.recorded.with_now(replace) != what {
+            tracing::warn!("this broker {what}");
+            self.recorder.record_own(kind, None, &what);
+        }
     }
 }

@@ -30,7 +30,7 @@ catalogue! { "AGGREGATE":
         Aggregate(|_| Ok(Fold::Count));
 
     COUNT_DISTINCT ["(ANY) -> BIGINT"]
-        "The number of different values: exact in a query that ends; in others exact up to 2000, then an estimate."
+        "The number of different values: exact in a query that ends, which keeps them all in its memory; in others exact up to 2000, then an estimate."
         Aggregate(|_| Ok(Fold::CountDistinct));
 
     EARLIEST_BY_OFFSET ["(T, BOOLEAN?) -> T", "(T, INT, BOOLEAN?) -> ARRAY<T>"]
@@ -66,7 +66,7 @@ catalogue! { "AGGREGATE":
         Aggregate(|_| Ok(Fold::Sum));
 
     SUM_LIST ["(ARRAY<N>) -> N"]
-        "The sum of the elements of all arrays."
+        "The sum of the elements of all arrays, widened as by SUM."
         Aggregate(|_| Ok(Fold::Sum));
 
     TOPK ["(C, INT) -> ARRAY<C>", "(C, ANY..., INT) -> ARRAY<STRUCT>"]

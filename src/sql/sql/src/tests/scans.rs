@@ -153,3 +153,9 @@ fn a_sum_that_fits_no_type_fails_the_query() {
         "{error}"
     );
 }
+
+#[test]
+fn stddev_samp_is_the_standard_deviation() {
+    let row = scan("SELECT STDDEV_SAMP(n) FROM s", [0, 3, 6].into_iter());
+    assert_eq!(row.unwrap(), [Value::Double(3.0)]);
+}

@@ -8,7 +8,7 @@ use milena_runtime::{Disk, io};
 use milena_types::{TopicId, Uuid};
 
 use crate::files::partition_metadata;
-use crate::names::{STRAY_DIR_SUFFIX, is_deleted_dir, is_stray_dir, last_name_of};
+use crate::names::{STRAY_DIR_SUFFIX, is_deleted_dir, last_name_of, rescue_id};
 
 /// What a replay must know to find such a log.
 #[derive(Clone, Default)]
@@ -43,7 +43,7 @@ impl Surroundings {
         }
 
         // The checkpoint forgets a deleted log only after a moment.
-        if self.expected.contains(dir) && !was_renamed(disk, dir).await? {
+        if self.expected.contains(dir) && !was_deleted(disk, dir).await? {
             Ok(Whereabouts::Away)
         } else {
             Ok(Whereabouts::Deleted)
@@ -51,21 +51,21 @@ impl Surroundings {
     }
 }
 
-/// Whether the node itself has deleted the log in `dir`, or set it aside.
-async fn was_renamed(disk: &Arc<dyn Disk>, dir: &str) -> io::Result<bool> {
+/// Whether the node itself has deleted the log in `dir` a moment ago.
+async fn was_deleted(disk: &Arc<dyn Disk>, dir: &str) -> io::Result<bool> {
     let entries = disk.list("").await?;
     Ok(entries.iter().any(|entry| {
         let name = &entry.name;
         let first_name = name.rsplit_once('.').map(|(first, _)| first);
-        first_name == Some(dir) && (is_deleted_dir(name) || is_stray_dir(name))
+        first_name == Some(dir) && is_deleted_dir(name)
     }))
 }
 
-/// Makes the folder for the records of the log `dir`, which is away, from the journal's `run`. Its
-/// name must not pass for that log under a new name, or the start would not miss the log.
+/// Makes the folder for the records of the log `dir`, which the journal's `run` has. As a folder of
+/// rescued records, it does not pass for that log under a new name.
 pub(super) async fn make_shelter(disk: &Arc<dyn Disk>, dir: &str, run: u64) -> io::Result<String> {
-    let unique = Uuid(u128::from(run).to_be_bytes());
-    let folder = last_name_of(&format!("{dir}.journal"), unique, STRAY_DIR_SUFFIX);
+    let unique = rescue_id(Uuid(u128::from(run).to_be_bytes()));
+    let folder = last_name_of(dir, unique, STRAY_DIR_SUFFIX);
     match disk.create_dir(&folder).await {
         // A crash has interrupted an earlier replay.
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}

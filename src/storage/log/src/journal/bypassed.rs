@@ -93,7 +93,7 @@ impl MissingBatches {
             ),
             Cause::Away => (
                 make_shelter(disk, dir, run).await?,
-                "its folder was in no log directory when the journal was replayed",
+                "its folder was in no log directory that could take them when the journal was replayed",
             ),
         };
         let base = first.start.get();

@@ -100,11 +100,7 @@ impl Groups<'_> {
 /// A log that the journal names.
 #[derive(Default)]
 struct NamedLog {
-    /// The log directory to which it was moved.
-    moved_to: Option<Arc<dyn Disk>>,
-    /// Whether it should be there, and is in no log directory.
-    is_away: bool,
-    /// The names of its files. Empty if it is gone.
+    /// The names of its files.
     files: BTreeSet<String>,
     /// `None` if it is unknown. Then the log will not open, and the marker alone decides.
     topic_id: Option<TopicId>,
@@ -122,46 +118,37 @@ pub(super) async fn replay(
     groups: &mut Groups<'_>,
 ) -> io::Result<Vec<String>> {
     let mut logs: BTreeMap<String, NamedLog> = BTreeMap::new();
+    let mut absent: BTreeMap<String, Vec<Entry>> = BTreeMap::new();
     let mut bytes = 0;
     while let Some(entries) = groups.next().await? {
         for entry in entries {
-            if !logs.contains_key(&entry.dir) {
-                let log = NamedLog::find(disk, surroundings, &entry).await?;
+            if !logs.contains_key(&entry.dir)
+                && !absent.contains_key(&entry.dir)
+                && let Some(log) = NamedLog::read(disk, &entry.dir).await?
+            {
                 logs.insert(entry.dir.clone(), log);
             }
-            let log = logs.get_mut(&entry.dir).expect("it was just inserted");
-            let disk = &log.moved_to.as_ref().unwrap_or(disk).clone();
 
-            // The recovery point of a bypassed log may cover other records with the same offsets.
             let is_unsynced = entry.place.end > points.get(&entry.dir);
-            if log.is_away && is_unsynced {
-                log.missing.compare(&entry, None).await?;
-            } else if log.was_bypassed(&entry) {
-                log.look_for(disk, &entry, is_unsynced).await?;
-            } else if is_unsynced {
-                bytes += log.apply(disk, entry).await?;
+            if let Some(log) = logs.get_mut(&entry.dir) {
+                bytes += log.take(disk, entry, is_unsynced).await?;
+            } else {
+                let entries = absent.entry(entry.dir.clone()).or_default();
+                entries.extend(is_unsynced.then_some(entry));
             }
         }
     }
 
     let mut segments = Vec::new();
     let mut cut_short = Vec::new();
-    for (dir, log) in logs {
-        match &log.moved_to {
-            Some(other) => sync_all(other, &Vec::from_iter(log.segments.into_values())).await?,
-            None => segments.extend(log.segments.into_values()),
+    for (dir, mut log) in logs {
+        segments.extend(std::mem::take(&mut log.segments).into_values());
+        if log.keep_missing(disk, &dir, groups.run).await? {
+            cut_short.push(dir);
         }
-
-        // Without the guard, Kafka has run on this log, and the replicas have agreed on their records
-        // since. With the guard, this replica must not lead the others.
-        let home = log.moved_to.as_ref().unwrap_or(disk);
-        let cause = if log.is_away {
-            Cause::Away
-        } else {
-            Cause::Changed
-        };
-        let lacks_records = log.missing.keep(home, &dir, groups.run, cause).await?;
-        if lacks_records && log.files.contains(marker::GUARD) {
+    }
+    for (dir, entries) in absent {
+        if follow(disk, surroundings, &dir, &entries, groups.run).await? {
             cut_short.push(dir);
         }
     }
@@ -181,6 +168,62 @@ pub(super) async fn replay(
     Ok(cut_short)
 }
 
+/// Brings `entries` to their log, which is no longer in `dir` of `disk`, or else keeps them. Returns
+/// whether that log lacks records.
+async fn follow(
+    disk: &Arc<dyn Disk>,
+    surroundings: &Surroundings,
+    dir: &str,
+    entries: &[Entry],
+    run: u64,
+) -> io::Result<bool> {
+    let Some(newest) = entries.last() else {
+        return Ok(false);
+    };
+    let topic_id = newest.place.topic_id;
+
+    match surroundings.find(disk, dir, topic_id).await? {
+        Whereabouts::Deleted => {
+            reachable!("journal: it named a log that was deleted");
+            return Ok(false);
+        }
+        // The error of another disk must not cost this one its start.
+        Whereabouts::MovedTo(other) => match replay_on(&other, dir, entries, run).await {
+            Ok(lacks_records) => return Ok(lacks_records),
+            Err(error) => {
+                tracing::warn!(directory = other.path(), log = dir, %error, "the journal could not be replayed there");
+            }
+        },
+        Whereabouts::Away => {}
+    }
+
+    let mut missing = MissingBatches::default();
+    for entry in entries {
+        if entry.place.topic_id == topic_id {
+            missing.compare(entry, None).await?;
+        }
+    }
+    missing.keep(disk, dir, run, Cause::Away).await
+}
+
+/// Replays `entries` into the log in `dir` of another `disk`, durably. Returns whether it lacks records.
+async fn replay_on(
+    disk: &Arc<dyn Disk>,
+    dir: &str,
+    entries: &[Entry],
+    run: u64,
+) -> io::Result<bool> {
+    let found = NamedLog::read(disk, dir).await?;
+    let mut log = found.ok_or(io::ErrorKind::NotFound)?;
+    for entry in entries {
+        log.take(disk, entry.clone(), true).await?;
+    }
+
+    let segments = Vec::from_iter(log.segments.values().cloned());
+    sync_all(disk, &segments).await?;
+    log.keep_missing(disk, dir, run).await
+}
+
 async fn sync_all(disk: &Arc<dyn Disk>, segments: &[Arc<dyn File>]) -> io::Result<()> {
     if segments.is_empty() {
         return Ok(());
@@ -189,36 +232,6 @@ async fn sync_all(disk: &Arc<dyn Disk>, segments: &[Arc<dyn File>]) -> io::Resul
 }
 
 impl NamedLog {
-    /// The log of `entry`, wherever it is now.
-    async fn find(
-        disk: &Arc<dyn Disk>,
-        surroundings: &Surroundings,
-        entry: &Entry,
-    ) -> io::Result<NamedLog> {
-        let Entry { dir, place, .. } = entry;
-        if let Some(log) = NamedLog::read(disk, dir).await? {
-            return Ok(log);
-        }
-
-        Ok(match surroundings.find(disk, dir, place.topic_id).await? {
-            Whereabouts::Deleted => {
-                reachable!("journal: it named a log that was deleted");
-                NamedLog::default()
-            }
-            Whereabouts::MovedTo(other) => {
-                let log = NamedLog::read(&other, dir).await?.unwrap_or_default();
-                NamedLog {
-                    moved_to: Some(other),
-                    ..log
-                }
-            }
-            Whereabouts::Away => NamedLog {
-                is_away: true,
-                ..NamedLog::default()
-            },
-        })
-    }
-
     /// `None` if there is no such folder.
     async fn read(disk: &Arc<dyn Disk>, dir: &str) -> io::Result<Option<NamedLog>> {
         let entries = match disk.list(dir).await {
@@ -238,6 +251,30 @@ impl NamedLog {
             topic_id,
             ..NamedLog::default()
         }))
+    }
+
+    /// Replays `entry` as far as that is needed and possible. Returns the bytes that were written.
+    async fn take(
+        &mut self,
+        disk: &Arc<dyn Disk>,
+        entry: Entry,
+        is_unsynced: bool,
+    ) -> io::Result<usize> {
+        // The recovery point of a bypassed log may cover other records with the same offsets.
+        if self.was_bypassed(&entry) {
+            self.look_for(disk, &entry, is_unsynced).await?;
+        } else if is_unsynced {
+            return self.apply(disk, entry).await;
+        }
+        Ok(0)
+    }
+
+    /// Keeps the batches that the log cannot get back. Returns whether it must not lead for that.
+    async fn keep_missing(self, disk: &Arc<dyn Disk>, dir: &str, run: u64) -> io::Result<bool> {
+        // Without the guard, Kafka has run on this log, and the replicas have agreed on their records
+        // since. With the guard, this replica must not lead the others.
+        let lacks_records = self.missing.keep(disk, dir, run, Cause::Changed).await?;
+        Ok(lacks_records && self.files.contains(marker::GUARD))
     }
 
     /// Whether the marker of `entry` is gone, and its witness is not.
@@ -300,10 +337,7 @@ impl NamedLog {
 
         let is_same_topic = self.topic_id.is_none_or(|id| id == place.topic_id);
         if !is_same_topic || !self.files.contains(&marker::name(place.marker)) {
-            sometimes!(
-                "journal: it named a log that has changed since",
-                !self.files.is_empty()
-            );
+            reachable!("journal: it named a log that has changed since");
             return Ok(0);
         }
 

@@ -46,7 +46,13 @@ impl Log {
             return Ok(());
         }
 
+        // A log that is not tiered has no older records to lose, so its checkpoint holds.
         let part = RemotePart::decode(&content);
+        if part.is_none() && !self.config.is_tiered {
+            let marked = self.confirm_start(self.start).await;
+            return marked.map_err(failed(&self.dir, "marking its start failed"));
+        }
+
         if part.is_none() {
             tracing::warn!(
                 path,
