@@ -15,7 +15,7 @@ Known bugs, most of them from Kafka and similar systems, each as a small patch u
 `scenarios/museum`. They show that the
 simulator finds such bugs. One build holds them all: a copy of the sources has each patch behind \
 a switch, and the product's
-sources contain none of them.
+sources contain none of them. [Three famous bugs](three-bugs.md) tells what some of them do.
 
 ```sh
 cargo sim museum kip-101 --replay              # show the saved failure of one bug
