@@ -40,6 +40,7 @@ class Cluster:
         settings: Settings | None = None,
         cluster_id: str = CLUSTER_ID,
         settings_of: Callable[["Cluster", int], Settings] = lambda cluster, node: {},
+        wrapper_of: Callable[[int], Command] = lambda node: [],
     ) -> None:
         self.cluster_id = cluster_id
         self.lab = lab
@@ -53,7 +54,7 @@ class Cluster:
         self.nodes: dict[int, Process] = {}
         for node in self.ids:
             file = self._format(node, {**(settings or {}), **settings_of(self, node)})
-            self.nodes[node] = Process(lab, f"node{node}", self._serve_command(file))
+            self.nodes[node] = Process(lab, f"node{node}", [*wrapper_of(node), *self._serve_command(file)])
 
         # No node serves before a majority runs.
         for process in self.nodes.values():

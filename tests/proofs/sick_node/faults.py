@@ -1,15 +1,17 @@
-"""The sicknesses of a node. Each lasts as long as its `with` block. Most need root."""
+"""The faults of a node. Each lasts as long as its `with` block. Most need root."""
 
 import contextlib
 import os
+import signal
 import socket
+import struct
 import subprocess
 import threading
 from collections.abc import Iterator
 from pathlib import Path
 
 from harness import programs
-from harness.lab import Lab, Process, free_port, run
+from harness.lab import Command, Lab, Process, run
 from harness.waiting import until
 
 SYNCS = "fsync,fdatasync,syncfs"
@@ -95,18 +97,72 @@ def slow_syncs(node: Process, seconds: float) -> Iterator[None]:
             tracer.kill()
 
 
-class Link:
-    """Passes connections from the port `outer` to the port `inner`."""
+@contextlib.contextmanager
+def paused(node: Process) -> Iterator[None]:
+    node.freeze()
+    try:
+        yield
+    finally:
+        node.process.send_signal(signal.SIGCONT)
 
-    def __init__(self, lab: Lab) -> None:
-        self.outer = free_port()
-        self.inner = free_port()
+
+@contextlib.contextmanager
+def killed(node: Process) -> Iterator[None]:
+    node.kill()
+    yield
+    node.start()
+
+
+class Names:
+    """The host names that one process knows. It asks no name server."""
+
+    def __init__(self, lab: Lab, name: str, addresses: dict[str, str]) -> None:
+        self._addresses = addresses
+        self._hosts = lab.folder / f"{name}.hosts"
+        self._sources = lab.folder / f"{name}.nsswitch"
+        self._sources.write_text("hosts: files\n")
+        self._write(addresses)
+
+    def wrapper(self) -> Command:
+        """The words in front of the command of that process."""
+        script = f'mount --bind {self._hosts} /etc/hosts && mount --bind {self._sources} /etc/nsswitch.conf && exec "$@"'
+        return [programs.as_root("unshare", "util-linux"), "--mount", "sh", "-c", script, "sh"]
+
+    @contextlib.contextmanager
+    def gone(self) -> Iterator[None]:
+        self._write({})
+        try:
+            yield
+        finally:
+            self._write(self._addresses)
+
+    def _write(self, addresses: dict[str, str]) -> None:
+        lines = [f"{address} {name}\n" for name, address in addresses.items()]
+        self._hosts.write_text("".join([f"127.0.0.1 localhost {socket.gethostname()}\n", *lines]))
+
+
+@contextlib.contextmanager
+def cut_off_uploads(address: str, count: int) -> Iterator[None]:
+    """So many clients send the first 20 kB of a request of 1 MB, and then nothing."""
+    host, port = address.split(":")
+    with contextlib.ExitStack() as stack:
+        for _ in range(count):
+            client = stack.enter_context(socket.create_connection((host, int(port))))
+            client.sendall(struct.pack(">ihhih", 1_000_000, 0, 7, 0, 0) + bytes(20_000))
+        yield
+
+
+class Link:
+    """Passes connections from a loopback address to the same port of 127.0.0.1."""
+
+    def __init__(self, lab: Lab, address: str, port: int) -> None:
+        self.address = address
+        self._port = port
         self._is_open = threading.Event()
         self._is_open.set()
 
-        self._server = lab.enter_context(socket.create_server(("127.0.0.1", self.outer)))
-        lab.callback(self._server.shutdown, socket.SHUT_RDWR)
-        threading.Thread(target=self._accept, daemon=True).start()
+        self._listen()
+        lab.callback(self._stop_listening)
 
     @contextlib.contextmanager
     def silent(self) -> Iterator[None]:
@@ -116,14 +172,31 @@ class Link:
         finally:
             self._is_open.set()
 
-    def _accept(self) -> None:
+    @contextlib.contextmanager
+    def refusing(self) -> Iterator[None]:
+        """The open connections go on working."""
+        self._stop_listening()
+        try:
+            yield
+        finally:
+            self._listen()
+
+    def _listen(self) -> None:
+        self._server = socket.create_server((self.address, self._port))
+        threading.Thread(target=self._accept, args=[self._server], daemon=True).start()
+
+    def _stop_listening(self) -> None:
+        self._server.shutdown(socket.SHUT_RDWR)
+        self._server.close()
+
+    def _accept(self, server: socket.socket) -> None:
         with contextlib.suppress(OSError):
             while True:
-                client, _ = self._server.accept()
+                client, _ = server.accept()
                 threading.Thread(target=self._serve, args=[client], daemon=True).start()
 
     def _serve(self, client: socket.socket) -> None:
-        with contextlib.suppress(OSError), client, socket.create_connection(("127.0.0.1", self.inner)) as server:
+        with contextlib.suppress(OSError), client, socket.create_connection(("127.0.0.1", self._port)) as server:
             threading.Thread(target=self._copy, args=[server, client], daemon=True).start()
             self._copy(client, server)
 
