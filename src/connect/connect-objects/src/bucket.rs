@@ -81,11 +81,29 @@ impl Bucket {
     /// Writes an object, and replaces one that has the same key.
     pub async fn write(&self, key: &str, content: Bytes) -> Result<()> {
         let written = if content.len() <= self.part_size {
-            self.store.put(key, content).await
+            self.store.put(key, content.clone()).await
         } else {
-            self.write_in_parts(key, content).await
+            self.write_in_parts(key, content.clone()).await
         };
-        written.map_err(task_error)
+        let refusal = match written {
+            Err(error) if error.kind == StoreErrorKind::Refused => error,
+            other => return other.map_err(task_error),
+        };
+
+        // A bucket that forbids overwriting refuses the repetition of a write whose reply was lost,
+        // or after which the task has crashed.
+        let advice = match self.store.get(key, None).await {
+            Ok(stored) if stored == content => return Ok(()),
+            Ok(_) => format!(
+                "{key} exists with other content, so delete it or let the sink overwrite it"
+            ),
+            Err(error) if error.kind == StoreErrorKind::Refused => format!(
+                "if the bucket forbids overwriting, let the sink read {key} to see whether an \
+                 earlier attempt has stored it"
+            ),
+            Err(_) => return Err(task_error(refusal)),
+        };
+        Err(Error::Retriable(format!("{refusal}; {advice}")))
     }
 
     async fn write_in_parts(&self, key: &str, mut content: Bytes) -> StoreResult<()> {
