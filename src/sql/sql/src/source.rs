@@ -120,8 +120,9 @@ pub struct Source {
     pub whole_value: Option<usize>,
     /// For such a topic: whether its records nest their rows, as those of Connect do.
     pub has_layers: bool,
-    /// For such a topic: whether the query names the `op` of change events whose table has one too.
-    pub has_two_ops: bool,
+    /// For such a topic: the columns of a captured table that the query names, but that a field
+    /// around the row hides.
+    pub hidden_columns: Vec<String>,
     /// For such a topic: see [`TopicReader::keeps_decimals`].
     pub keeps_decimals: bool,
     pub statement: String,

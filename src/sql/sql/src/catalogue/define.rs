@@ -257,7 +257,7 @@ pub fn declared(create: &CreateSource, text: &str, properties: &Properties) -> R
         is_topic: false,
         whole_value: None,
         has_layers: false,
-        has_two_ops: false,
+        hidden_columns: Vec::new(),
         keeps_decimals: false,
         statement: text.to_owned(),
     })
@@ -309,7 +309,7 @@ pub fn derived(
         is_topic: false,
         whole_value: None,
         has_layers: false,
-        has_two_ops: false,
+        hidden_columns: Vec::new(),
         keeps_decimals: false,
         statement: text.to_owned(),
     };

@@ -7,6 +7,7 @@ mod evaluator;
 mod feeder;
 mod fields;
 mod follow;
+mod gaps;
 mod group_key;
 mod part;
 mod read;
@@ -232,9 +233,11 @@ impl Run<'_> {
         });
         self.send(Event::Columns(columns.collect())).await;
 
-        if plan.inputs[0].source.has_two_ops {
-            let warning = "op is the kind of the change. The table's own column is after->op.";
-            self.send(Event::Warning(warning.to_owned())).await;
+        for name in &plan.inputs[0].source.hidden_columns {
+            let warning = format!(
+                "{name} is a field of the change event. The table's own column is after->{name}."
+            );
+            self.send(Event::Warning(warning)).await;
         }
     }
 

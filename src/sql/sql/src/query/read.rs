@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use bytes::Bytes;
 use milena_client::{
     Client, ClientError, FetchOptions, Fetched, FetchedBatches, Isolation, Offset, OffsetSpec,
     PartitionIndex, Record, TopicName, TopicPartition,
@@ -60,6 +61,24 @@ pub async fn sample(client: &Client, topic: &TopicName) -> Result<Vec<Record>> {
     }
 
     Ok(sample)
+}
+
+/// The first key in the batch at `offset`. `None` also if the fetch fails.
+pub async fn first_key(
+    client: &Client,
+    topic: &TopicName,
+    partition: i32,
+    offset: i64,
+) -> Option<Bytes> {
+    let one_batch = FetchOptions {
+        max_bytes: 1,
+        ..options()
+    };
+    let fetched = client
+        .fetch(topic, PartitionIndex(partition), Offset(offset), &one_batch)
+        .await
+        .ok()?;
+    fetched.records.into_iter().find_map(|record| record.key)
 }
 
 /// Fetches from `offset`, or from the start of the log if retention has deleted that meanwhile.

@@ -18,7 +18,7 @@ use super::feeder::{Fed, Feeder};
 use super::read::{fetch_kept_batches, offsets};
 use super::scanner::Scanner;
 use super::tables::Tables;
-use super::{Bounds, Event, Run, fields, next_turn};
+use super::{Bounds, Event, Run, fields, gaps, next_turn};
 use crate::error::Result;
 use crate::plan::Plan;
 use crate::services::{Services, learn_schema};
@@ -26,12 +26,13 @@ use crate::services::{Services, learn_schema};
 /// After this long, a scan lets another query have its slot. Each turn costs a change of threads.
 const TURN: Duration = Duration::from_millis(5);
 
-/// The offsets to read in each partition.
+/// The offsets to read in each partition, and where each partition starts within the bound on the
+/// time.
 async fn ranges(
     client: &Client,
     topic: &TopicName,
     bounds: &Bounds,
-) -> Result<Vec<(i32, Range<i64>)>> {
+) -> Result<(Vec<(i32, Range<i64>)>, Vec<i64>)> {
     let ends = offsets(client, topic, OffsetSpec::Latest).await?;
     let time = *bounds.time.start();
     let from = if time > 0 {
@@ -47,7 +48,7 @@ async fn ranges(
     };
 
     let mut ranges = Vec::new();
-    for (partition, (start, end)) in (0..).zip(starts.into_iter().zip(ends)) {
+    for (partition, (start, end)) in (0..).zip(starts.iter().copied().zip(ends)) {
         // The start is -1 if no record is as late as the bound on the time.
         let can_match = start >= 0
             && bounds.partition.contains(&i64::from(partition))
@@ -58,7 +59,7 @@ async fn ranges(
             ranges.push((partition, start..end));
         }
     }
-    Ok(ranges)
+    Ok((ranges, starts))
 }
 
 /// Sends the records in `ranges` to `sender`. With `copies`, it takes those whose keys start with
@@ -137,13 +138,31 @@ impl Run<'_> {
         )?;
         scanner.unseen = unsampled;
 
-        let ranges = ranges(client, &source.topic, &bounds).await?;
+        let (ranges, starts) = ranges(client, &source.topic, &bounds).await?;
         let mut done = 0;
         let total = ranges
             .iter()
             .map(|(_, range)| range.end.abs_diff(range.start))
             .sum();
         self.send_columns(&plan).await;
+
+        if source.kind == SourceKind::Table {
+            if *bounds.time.start() <= 0
+                && let Some(warning) = gaps::lost_records(&source, &starts)
+            {
+                self.send(Event::Warning(warning)).await;
+            }
+
+            // The keys that a query writes fit its table.
+            let is_written_elsewhere = self.catalogue.writers(&source.name).next().is_none();
+            if is_written_elsewhere
+                && let Some((partition, range)) = ranges.first()
+                && let Some(warning) =
+                    gaps::undeclared_key(client, &source, *partition, range.start).await
+            {
+                self.send(Event::Warning(warning)).await;
+            }
+        }
 
         // In a copy, keys are equal only if their bytes are, which schema ids prevent. A copy also
         // starts where the partition does.

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use milena_client::{Client, Header, Record, TopicName};
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Runtime, Shared};
+use milena_sql_formats::{Content, Layouts};
 use milena_types::{Instant, TopicId};
 
 use super::read::fetch_kept;
@@ -54,12 +55,19 @@ fn size(record: &Record) -> usize {
 
 impl TableCopy {
     /// Copies the bytes of the record, which would otherwise keep their whole fetch in memory.
-    fn apply(&mut self, record: &Record) {
+    fn apply(&mut self, record: &Record, layouts: &Layouts) {
         let copy_bytes = |bytes: &Option<Bytes>| bytes.as_deref().map(Bytes::copy_from_slice);
         let Some(key) = copy_bytes(&record.key) else {
             return;
         };
-        self.bytes -= self.records.remove(&key).as_ref().map_or(0, size);
+
+        // The schema in a key of Connect changes with the type or the default of a column, while the
+        // key stays the same.
+        let identity = match Content::plain(&key[..], layouts).payload() {
+            Some(payload) => Bytes::copy_from_slice(payload),
+            None => key.clone(),
+        };
+        self.bytes -= self.records.remove(&identity).as_ref().map_or(0, size);
 
         if record.value.is_none() {
             return;
@@ -70,13 +78,13 @@ impl TableCopy {
             value: copy_bytes(&header.value),
         });
         let copied = Record {
-            key: Some(key.clone()),
+            key: Some(key),
             value: copy_bytes(&record.value),
             headers: headers.collect(),
             ..*record
         };
         self.bytes += size(record);
-        self.records.insert(key, copied);
+        self.records.insert(identity, copied);
     }
 
     /// The records whose keys start with `prefix`, from `start_offset` on, in the order of the log.
@@ -137,12 +145,13 @@ impl Tables {
             return Ok(None);
         };
 
+        let layouts = Layouts::cached();
         let mut copy = copy.lock().await;
         while copy.next_offset < offsets.end {
             let fetch_offset = copy.next_offset.max(offsets.start);
             let fetched = fetch_kept(client, topic, partition, fetch_offset).await?;
             for record in &fetched.records {
-                copy.apply(record);
+                copy.apply(record, &layouts);
             }
             copy.next_offset = fetched.next_offset.get();
 

@@ -279,9 +279,15 @@ fn define(
     fields.retain(|(name, _)| !is_pseudo(name));
 
     let names = names_in(query);
-    let is_op = |name: &str| name.eq_ignore_ascii_case("op");
-    let has_two_ops =
-        names.iter().any(|name| is_op(&name.text)) && row.iter().any(|(name, _)| is_op(name));
+    let mut hidden_columns = Vec::new();
+    for (column, _) in &row {
+        let is_same = |name: &str| name.eq_ignore_ascii_case(column);
+        let is_hidden = fields.iter().chain(&payload).any(|(name, _)| is_same(name));
+        if is_hidden && names.iter().any(|name| is_same(&name.text)) {
+            hidden_columns.push(column.clone());
+        }
+    }
+
     let has_key = sample.iter().any(|record| record.key.is_some())
         || names.iter().any(|name| name.text == "ROWKEY");
     let first_field_slot = slot::OF_EVERY_ROW + usize::from(has_key);
@@ -372,7 +378,7 @@ fn define(
         is_topic: true,
         whole_value,
         has_layers,
-        has_two_ops,
+        hidden_columns,
         keeps_decimals: keeps_decimals(query, !payload.is_empty()),
         statement: String::new(),
     };

@@ -1,0 +1,67 @@
+//! Finds reasons why a table lacks rows that were written to its topic.
+
+use milena_client::Client;
+use milena_sql_core::SqlType;
+use milena_sql_core::ast::ColumnRole;
+use milena_sql_formats::{Content, Format, Layer, Layouts, Typing};
+
+use super::read::first_key;
+use crate::source::Source;
+
+/// A warning if the topic of `table`, whose partitions start at `starts`, has lost records.
+/// Compaction does not move the start, and the rows of windows are meant to expire.
+pub fn lost_records(table: &Source, starts: &[i64]) -> Option<String> {
+    let has_lost = table.window.is_none() && starts.iter().any(|&start| start > 0);
+    has_lost.then(|| {
+        format!(
+            "Retention or a deletion has removed the oldest records of {}, so the table lacks the \
+             rows that have not changed since. Give the topic retention.ms=-1 or \
+             cleanup.policy=compact, and write those rows again.",
+            table.topic
+        )
+    })
+}
+
+/// A warning if the key of the record at `offset` has a schema of Connect, with fields that `table`
+/// does not declare. Rows that differ only in those fields replace each other.
+pub async fn undeclared_key(
+    client: &Client,
+    table: &Source,
+    partition: i32,
+    offset: i64,
+) -> Option<String> {
+    if table.key.format != Format::Json {
+        return None;
+    }
+
+    let columns = Vec::from_iter(table.with_role(ColumnRole::Key).map(|(_, column)| column));
+    let declared: Vec<&str> = match columns[..] {
+        [column] => match &column.ty {
+            SqlType::Struct(fields) => fields.iter().map(|field| field.name.as_str()).collect(),
+            _ => return None,
+        },
+        _ => columns.iter().map(|column| column.name.as_str()).collect(),
+    };
+
+    let key = first_key(client, &table.topic, partition, offset).await?;
+    let fields = Content::plain(&key[..], &Layouts::default()).typed_columns(Typing::Logical)?;
+    let mut missing = Vec::new();
+    for (layer, name, _) in fields {
+        // A key that is declared with `payload` is read with its envelope.
+        let is_declared = declared
+            .iter()
+            .any(|own| own.eq_ignore_ascii_case(&name) || own.eq_ignore_ascii_case("payload"));
+        if layer == Layer::Payload && !is_declared {
+            missing.push(name);
+        }
+    }
+
+    (!missing.is_empty()).then(|| {
+        format!(
+            "The keys of {} have fields that the table's key lacks: {}. So different rows replace \
+             each other. Declare the table again with these fields in its key.",
+            table.topic,
+            missing.join(", ")
+        )
+    })
+}
