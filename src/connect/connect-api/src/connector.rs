@@ -58,6 +58,12 @@ pub trait Source: Send {
     fn take_progress(&mut self) -> Option<Progress> {
         None
     }
+
+    /// What the task does not copy faithfully although it runs, each with what to do about it. The
+    /// runtime asks after each poll, shows the answer in the task's status, and logs what is new.
+    fn warnings(&self) -> &[String] {
+        &[]
+    }
 }
 
 /// The state of a long job, as one line for people.

@@ -160,6 +160,15 @@ impl Reports {
         }
     }
 
+    /// Returns the warnings that the task had before.
+    pub fn set_warnings(&mut self, id: &TaskId, warnings: Vec<String>) -> Vec<String> {
+        let Some(status) = self.tasks.get_mut(id) else {
+            return Vec::new();
+        };
+        self.is_urgent |= status.warnings != warnings;
+        std::mem::replace(&mut status.warnings, warnings)
+    }
+
     /// The task has failed at `time`, and will try again.
     pub fn note_failure(&mut self, id: &TaskId, time: i64) {
         self.recovering.remove(id);

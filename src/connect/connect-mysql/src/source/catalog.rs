@@ -35,6 +35,35 @@ pub async fn tables(connection: &mut Connection, settings: &Settings) -> Result<
     Ok(tables)
 }
 
+/// A warning for each captured table whose rows a foreign key changes. The log lacks those changes.
+pub async fn cascades(connection: &mut Connection, settings: &Settings) -> Result<Vec<String>> {
+    let sql = "SELECT constraint_schema, table_name, constraint_name, delete_rule, update_rule \
+               FROM information_schema.referential_constraints ORDER BY 1, 2, 3";
+    let mut actions: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for [database, table, key, on_delete, on_update] in connection.rows(sql).await? {
+        if !settings.captures(&database, &table)? {
+            continue;
+        }
+
+        for (event, rule) in [("DELETE", on_delete), ("UPDATE", on_update)] {
+            if rule == "CASCADE" || rule == "SET NULL" {
+                let of_table = actions.entry(format!("{database}.{table}")).or_default();
+                of_table.push(format!("ON {event} {rule} of {key}"));
+            }
+        }
+    }
+
+    let mut warnings = Vec::new();
+    for (table, actions) in actions {
+        warnings.push(format!(
+            "{table} gets no events for the rows that a foreign key changes: {}. Let the application \
+             change these rows itself, before it changes the row that they refer to",
+            actions.join(", ")
+        ));
+    }
+    Ok(warnings)
+}
+
 /// `None` if the server does not show the table. Unlike `information_schema`, this waits for a
 /// statement that is in the log already, but not yet committed.
 pub async fn declaration(

@@ -51,6 +51,7 @@ pub struct Task {
     held: Option<(Vec<Record>, Position)>,
     stage: Stage,
     progress: Option<Progress>,
+    warnings: Vec<String>,
 }
 
 impl Task {
@@ -71,6 +72,8 @@ impl Task {
         {
             tracing::warn!("MySQL has no table that the lists of databases and tables capture");
         }
+
+        let warnings = catalog::cascades(&mut server.connection, &settings).await?;
 
         let offset = context.offset(&position_partition(prefix));
         let stored = match offset {
@@ -152,6 +155,7 @@ impl Task {
             held: None,
             stage,
             progress: None,
+            warnings,
         })
     }
 
@@ -238,6 +242,8 @@ impl Task {
                     && let Some(tables) = stream.take_new_tables()
                 {
                     self.unsent = self.store.save(tables);
+                    self.warnings =
+                        catalog::cascades(&mut self.server.connection, &self.settings).await?;
                 }
                 progress
             }
@@ -261,6 +267,10 @@ impl Source for Task {
 
     fn take_progress(&mut self) -> Option<Progress> {
         self.progress.take()
+    }
+
+    fn warnings(&self) -> &[String] {
+        &self.warnings
     }
 }
 

@@ -262,6 +262,17 @@ impl Output {
         mut old: Option<Tuple<'a>>,
         new: Option<Tuple<'a>>,
     ) -> Result<()> {
+        // Debezium fills the key with zeros, and so deletes another row. This is a change from before
+        // `Watch` took the table out of the publication and named it.
+        let lacks_key = old.as_ref().is_some_and(|old| !table.has_key(old));
+        if operation == Operation::Delete && lacks_key && self.settings.slot.follows_tables {
+            tracing::warn!(
+                "A delete in {} gets no event, because the replica identity lacks the key",
+                table.layout.id
+            );
+            return Ok(());
+        }
+
         let new = new.map(|new| with_unchanged(new, old.as_ref()));
         let has_new_key = match (&old, &new) {
             (Some(old), Some(new)) => table.has_new_key(old, new),

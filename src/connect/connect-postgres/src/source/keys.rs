@@ -92,6 +92,13 @@ const OWN_KEYS: &[Key] = &[
     .one_of(&["all_tables", "filtered", "no_tables", "disabled"])
     .or("all_tables"),
     Key::optional(
+        "publication.follow.tables",
+        Boolean,
+        "With the mode filtered, publishes and copies new and altered tables while the task runs, \
+         and leaves out the tables that are unfit for a publication. Debezium lacks this key.",
+    )
+    .or("false"),
+    Key::optional(
         "publish.via.partition.root",
         Boolean,
         "A new publication reports partitions under their root table.",

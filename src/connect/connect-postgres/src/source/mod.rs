@@ -20,20 +20,23 @@ mod slot;
 mod snapshot;
 mod start;
 mod stream;
+mod survey;
 mod table;
 #[cfg(test)]
 mod tests;
 mod types;
 mod validate;
 mod visibility;
+mod watch;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 pub use fuzz::decode_untrusted;
 use milena_connect_api::{
-    Batch, BoxFuture, Context, Error, Monitor, Offsets, Open, Plugin, Progress, Result, Source,
-    SourceOffset,
+    Batch, BoxFuture, Context, Error, Monitor, Offsets, Open, Plugin, Progress, Record, Result,
+    Source, SourceOffset,
 };
 use milena_connect_changes::events::{now_micros, run_id};
 use milena_probe::reachable;
@@ -49,6 +52,7 @@ use self::settings::Settings;
 use self::snapshot::Snapshot;
 use self::stream::{Stop, Stream};
 pub use self::validate::SourceValidator;
+use self::watch::Watch;
 use crate::connection::Connection;
 
 const CLASS: &str = "io.debezium.connector.postgresql.PostgresConnector";
@@ -75,7 +79,14 @@ enum Stage {
     /// The stream starts at the next poll, so that the end of the snapshot is stored even if it
     /// cannot. It takes the replication connection if one is left.
     BeforeStream(Option<Box<Connection>>),
-    Stream(Box<Stream>),
+    Stream(Box<Stream>, Option<Box<TableCopy>>),
+}
+
+/// A snapshot of some tables, during which the stream pauses.
+struct TableCopy {
+    tables: BTreeSet<u32>,
+    snapshot: Snapshot,
+    events: Events,
 }
 
 struct Task {
@@ -90,6 +101,7 @@ struct Task {
     /// `None` if the task reads no changes.
     log: Option<LogId>,
     stage: Stage,
+    watch: Watch,
     progress: Option<Progress>,
 }
 
@@ -127,6 +139,7 @@ impl Task {
             position: Position::default(),
             log: None,
             stage: Stage::BeforeStream(None),
+            watch: Watch::default(),
             progress: None,
         };
         task.prepare(stored, None).await?;
@@ -171,8 +184,18 @@ impl Task {
 
         if streams {
             slot::set_identities(connection, settings).await?;
-            slot::publish(connection, settings).await?;
+            self.watch = Watch::default();
+            for id in slot::publish(connection, settings, start.takes_snapshot).await? {
+                self.watch.on_published_late(&id);
+            }
             partitions::check(connection, settings).await?;
+            self.watch.check(runtime, connection, settings, 0).await?;
+        }
+
+        // A table may have been published only now. Creating a slot waits for open transactions, but
+        // a repeated snapshot creates none, and would miss what they have written.
+        if settings.slot.follows_tables && start.takes_snapshot && start.position.is_some() {
+            watch::wait_for_writers(runtime, connection, settings, Duration::MAX).await?;
         }
         if start.drops_slot {
             slot::remove(connection, settings).await?;
@@ -235,7 +258,7 @@ impl Task {
 
             // The exporting connection lives until the snapshot is imported.
             let snapshot =
-                Snapshot::begin(connection, settings, exported.as_deref(), place).await?;
+                Snapshot::begin(connection, settings, exported.as_deref(), None, place).await?;
             self.position = Position {
                 change: None,
                 phase: Phase::InSnapshot,
@@ -309,15 +332,16 @@ impl Task {
                     self.position,
                 )
                 .await?;
-                self.stage = Stage::Stream(Box::new(stream));
+                self.stage = Stage::Stream(Box::new(stream), None);
                 (Vec::new(), None)
             }
             Stage::BeforeStream(_) => {
                 self.runtime.sleep(POLL_TIME).await;
                 (Vec::new(), None)
             }
-            Stage::Stream(stream) => match stream.read(&mut self.connection).await {
-                Ok(read) => read,
+            Stage::Stream(_, Some(_)) => self.copy_rows().await?,
+            Stage::Stream(stream, None) => match stream.read(&mut self.connection).await {
+                Ok((records, position)) => (records, self.check_tables().await?.or(position)),
                 Err(Stop::Error(error)) => return Err(error),
                 Err(Stop::Loss(loss)) => {
                     self.recover(loss).await?;
@@ -331,11 +355,79 @@ impl Task {
             offsets.push(SourceOffset {
                 partition: self.partition.clone(),
                 offset: self
-                    .stored(position)
+                    .stored(self.watch.marked(position))
                     .to_offset(&self.settings.slot.publication),
             });
         }
         Ok(Batch { records, offsets })
+    }
+
+    /// Checks the catalog if that is due, and begins to copy the tables that are ready. Returns the
+    /// position if the stored offset has to change.
+    async fn check_tables(&mut self) -> Result<Option<Position>> {
+        let runtime = &self.runtime;
+        let settings = &self.settings;
+        let connection = &mut self.connection;
+        let Stage::Stream(stream, copy) = &mut self.stage else {
+            return Ok(None);
+        };
+        if !self.watch.is_due(runtime) {
+            return Ok(None);
+        }
+
+        let position = stream.position();
+        let had_copies = self.watch.has_copies();
+        let tables = self
+            .watch
+            .check(runtime, connection, settings, position.commit)
+            .await?;
+
+        if !tables.is_empty() {
+            // Other sessions see a transaction a moment after the stream has sent it. A copy from
+            // before that moment would undo its changes.
+            watch::wait_for_writers(runtime, connection, settings, POLL_TIME).await?;
+
+            let place = Place {
+                lsn: position.commit,
+                micros: now_micros(runtime),
+                ..Place::default()
+            };
+            let snapshot =
+                Snapshot::begin(connection, settings, None, Some(&tables), place).await?;
+            *copy = Some(Box::new(TableCopy {
+                tables,
+                snapshot,
+                events: Events::new(settings, &self.run),
+            }));
+        }
+        Ok((had_copies || self.watch.has_copies()).then_some(position))
+    }
+
+    async fn copy_rows(&mut self) -> Result<(Vec<Record>, Option<Position>)> {
+        let Stage::Stream(stream, ongoing) = &mut self.stage else {
+            return Ok((Vec::new(), None));
+        };
+        let Some(copy) = ongoing else {
+            return Ok((Vec::new(), None));
+        };
+        stream.keep_alive().await?;
+
+        let TableCopy {
+            tables,
+            snapshot,
+            events,
+        } = &mut **copy;
+        snapshot.place.now = now_micros(&self.runtime);
+        let records = snapshot
+            .read(&mut self.connection, events, POLL_TIME)
+            .await?;
+
+        self.progress = Some(snapshot.tally.progress(snapshot.is_complete));
+        if snapshot.is_complete {
+            self.watch.on_copied(tables);
+            *ongoing = None;
+        }
+        Ok((records, Some(stream.position())))
     }
 }
 
@@ -348,14 +440,23 @@ impl Source for Task {
         self.progress.take()
     }
 
+    fn warnings(&self) -> &[String] {
+        &self.watch.warnings
+    }
+
     fn committed<'a>(&'a mut self, offsets: &'a Offsets) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             let stored = offsets
                 .iter()
                 .rfind(|stored| stored.partition == self.partition);
             let position = stored.and_then(|stored| Position::from_offset(&stored.offset));
-            match (&mut self.stage, position) {
-                (Stage::Stream(stream), Some(position)) => stream.confirm(position.commit).await,
+            let Some(position) = position else {
+                return Ok(());
+            };
+
+            self.watch.on_stored(&position);
+            match &mut self.stage {
+                Stage::Stream(stream, _) => stream.confirm(position.commit).await,
                 _ => Ok(()),
             }
         })

@@ -51,7 +51,7 @@ pub struct Readable<'a> {
     pub filter: Option<&'a str>,
     /// The rows of its children and partitions are left out, since other lists and filters apply to
     /// them.
-    is_only: bool,
+    pub is_only: bool,
 }
 
 impl Readable<'_> {
@@ -117,6 +117,17 @@ impl Publication {
         }
     }
 
+    /// Whether changes come under the name of the table `oid`.
+    pub fn sends(&self, oid: u32) -> bool {
+        self.tables.contains_key(&oid)
+    }
+
+    pub fn is_partitioned(&self, oid: u32) -> bool {
+        self.tables
+            .get(&oid)
+            .is_some_and(|table| table.is_partitioned)
+    }
+
     /// The table under whose name the changes of `oid` come: the table itself, or one of which it
     /// is a partition.
     fn sender(&self, oid: u32) -> Option<&Published> {
@@ -141,6 +152,12 @@ impl Publication {
         }
         let altered = Publication::read(connection, settings).await?;
         if altered.revision.is_empty() {
+            return Ok(());
+        }
+
+        // The task alters the publication itself, and `Watch` reports what that loses.
+        if settings.slot.follows_tables {
+            *self = altered;
             return Ok(());
         }
 
@@ -171,7 +188,7 @@ impl Publication {
         self.sender(oid).is_some() || self.above_published.contains(&oid)
     }
 
-    /// Logs what the filters capture, but the publication does not send.
+    /// Logs the operations and columns that the publication does not send.
     pub async fn warn_of_gaps(
         &self,
         connection: &mut Connection,
@@ -179,15 +196,6 @@ impl Publication {
     ) -> Result<()> {
         let name = &settings.slot.publication;
         let captured = catalog::tables(connection, settings).await?;
-
-        let unpublished = captured
-            .iter()
-            .filter(|table| !self.has_changes_of(table.oid));
-        if let Some(tables) = names(unpublished) {
-            tracing::warn!(
-                "The publication {name} sends no changes of these captured tables: {tables}"
-            );
-        }
 
         let sql = format!(
             "SELECT FROM pg_publication WHERE pubname = {} AND NOT (pubinsert AND pubupdate AND \

@@ -41,6 +41,8 @@ pub struct Slot {
     pub publication: String,
     /// The value of `publication.autocreate.mode`.
     pub publication_mode: String,
+    /// Whether the task keeps the publication in step with the tables while it runs.
+    pub follows_tables: bool,
     pub publishes_via_root: bool,
     pub identities: Vec<Identity>,
 }
@@ -95,7 +97,7 @@ impl Settings {
             config,
         };
 
-        let settings = Settings {
+        let mut settings = Settings {
             login: login(reader),
             initial_statements: reader
                 .given("database.initial.statements")
@@ -107,7 +109,15 @@ impl Settings {
             messages: reader.filter("message.prefix"),
             modes: modes(reader),
         };
+        settings.slot.follows_tables &=
+            settings.slot.publication_mode == "filtered" && settings.capture.snapshot.then_streams;
         reader.finish(settings)
+    }
+
+    /// Whether a table that is new or altered gets a snapshot of its own.
+    pub fn copies_tables(&self) -> bool {
+        let mode = &self.capture.snapshot;
+        self.slot.follows_tables && (mode.at_first || mode.always)
     }
 
     /// Like `captures`, for a first look: true if the patterns cannot decide.
@@ -208,6 +218,7 @@ fn slot(reader: &mut Reader) -> Slot {
             .unwrap_or_default(),
         publication: quoted.map_or_else(|| publication.to_ascii_lowercase(), str::to_owned),
         publication_mode: reader.choice("publication.autocreate.mode"),
+        follows_tables: reader.config.flag("publication.follow.tables"),
         publishes_via_root: reader.config.flag("publish.via.partition.root"),
         identities: identities(reader),
     }

@@ -1,7 +1,5 @@
 //! Finds or creates the publication and the replication slot, and sets replica identities.
 
-use std::collections::BTreeSet;
-
 use milena_connect_api::{Error, Result};
 use milena_connect_changes::names;
 use postgres_protocol::escape::{escape_identifier, escape_literal};
@@ -9,6 +7,7 @@ use postgres_protocol::escape::{escape_identifier, escape_literal};
 use super::catalog;
 use super::pgoutput::{Lsn, parse_lsn};
 use super::settings::Settings;
+use super::survey::{Defect, Survey, Surveyed};
 use crate::connection::Connection;
 use crate::frame::Failure;
 use crate::qualified;
@@ -122,7 +121,13 @@ async fn create_slot(replication: &mut Connection, arguments: &str) -> Result<(L
 
 /// Creates or alters the publication. It must exist before the slot, since the server reads it as
 /// it was at the time of each change.
-pub async fn publish(connection: &mut Connection, settings: &Settings) -> Result<()> {
+///
+/// Returns the tables that it has added to an existing publication, if no snapshot follows.
+pub async fn publish(
+    connection: &mut Connection,
+    settings: &Settings,
+    takes_snapshot: bool,
+) -> Result<Vec<String>> {
     let name = &settings.slot.publication;
     let mode = settings.slot.publication_mode.as_str();
     let literal = escape_literal(name);
@@ -139,49 +144,68 @@ pub async fn publish(connection: &mut Connection, settings: &Settings) -> Result
         )))
     };
 
+    let mut added_late = Vec::new();
     let sql = match (mode, is_for_all_tables) {
         ("disabled", None) => return refuse("does not exist"),
         ("filtered", Some(true)) => return refuse("is for all tables"),
+        // `Watch` alters the publication, because each table that it adds needs a copy.
+        ("filtered", Some(false)) if settings.slot.follows_tables && !takes_snapshot => {
+            return Ok(Vec::new());
+        }
         ("filtered", existing) => {
-            let tables = catalog::tables(connection, settings).await?;
-            let wanted: BTreeSet<String> = tables
-                .iter()
-                .map(|table| qualified(&table.schema, &table.name))
-                .collect();
+            let survey = Survey::read(connection, settings).await?;
+            if !survey.tables.values().any(|table| table.is_captured) {
+                return match existing {
+                    None => refuse("cannot be created, since no table matches the filters"),
+                    Some(_) => Ok(Vec::new()),
+                };
+            }
 
-            let sql = format!(
-                "SELECT nspname, relname FROM pg_publication p, pg_publication_rel, pg_class c, \
-                 pg_namespace n WHERE pubname = {literal} AND prpubid = p.oid AND c.oid = prrelid \
-                 AND n.oid = relnamespace"
-            );
-            let rows = connection.rows(&sql).await?;
-            let present: BTreeSet<String> = rows
-                .iter()
-                .map(|[schema, name]| qualified(schema, name))
-                .collect();
-
-            match existing {
-                None if wanted.is_empty() => {
-                    return refuse("cannot be created, since no table matches the filters");
+            // One table that Postgres refuses would keep all others from being published.
+            let is_wanted = |table: &Surveyed| {
+                let may_add = table.may_publish || existing.is_none();
+                if settings.slot.follows_tables {
+                    survey.is_wanted(table)
+                } else {
+                    let is_logged = table.defect != Some(Defect::Unlogged);
+                    table.is_captured && is_logged && (table.is_listed || may_add)
                 }
-                None => format!(
-                    "CREATE PUBLICATION {identifier} FOR TABLE {}{options}",
-                    table_list(wanted.iter())
-                ),
-                Some(_) if wanted.is_empty() || wanted == present => return Ok(()),
-                Some(_) => alter_tables(&identifier, &present, &wanted),
+            };
+            let (mut added, mut dropped) = (Vec::new(), Vec::new());
+            for table in survey.tables.values() {
+                match (is_wanted(table), table.is_listed) {
+                    (true, false) => added.push(table),
+                    (false, true) => dropped.push(table),
+                    _ => {}
+                }
+            }
+
+            if existing.is_none() && added.is_empty() {
+                format!("CREATE PUBLICATION {identifier}{options}")
+            } else if existing.is_none() {
+                let tables = table_list(&added);
+                format!("CREATE PUBLICATION {identifier} FOR TABLE {tables}{options}")
+            } else if added.is_empty() && dropped.is_empty() {
+                return Ok(Vec::new());
+            } else {
+                let late = added.iter().filter(|table| !table.is_published);
+                if !takes_snapshot {
+                    added_late.extend(late.map(|table| table.id.clone()));
+                }
+                alter_tables(&identifier, &dropped, &added)
             }
         }
-        (_, Some(_)) => return Ok(()),
+        (_, Some(_)) => return Ok(Vec::new()),
         ("no_tables", None) => format!("CREATE PUBLICATION {identifier}{options}"),
         (_, None) => format!("CREATE PUBLICATION {identifier} FOR ALL TABLES{options}"),
     };
 
     match connection.query(&sql).await {
         // Another connector has just created it.
-        Err(failure) if failure.is_one_of(&["42710", "23505"]) => Ok(()),
-        other => Ok(other.map(drop)?),
+        Err(failure) if failure.is_one_of(&["42710", "23505"]) => {}
+        other => drop(other?),
     }
+    Ok(added_late)
 }
 
 fn publication_options(settings: &Settings, version: u32) -> String {
@@ -204,25 +228,19 @@ fn publication_options(settings: &Settings, version: u32) -> String {
     }
 }
 
-fn table_list<'a>(tables: impl Iterator<Item = &'a String>) -> String {
+fn table_list(tables: &[&Surveyed]) -> String {
     tables
-        .map(|table| format!("ONLY {table}"))
+        .iter()
+        .map(|table| format!("ONLY {}", table.quoted))
         .collect::<Vec<_>>()
         .join(", ")
 }
 
 /// Names only the tables that differ. SET TABLE would remove the column lists and row filters of
 /// the others.
-fn alter_tables(
-    publication: &str,
-    present: &BTreeSet<String>,
-    wanted: &BTreeSet<String>,
-) -> String {
+fn alter_tables(publication: &str, dropped: &[&Surveyed], added: &[&Surveyed]) -> String {
     let mut sql = String::new();
-    for (action, tables) in [
-        ("DROP", present.difference(wanted)),
-        ("ADD", wanted.difference(present)),
-    ] {
+    for (action, tables) in [("DROP", dropped), ("ADD", added)] {
         let list = table_list(tables);
         if !list.is_empty() {
             sql += &format!("ALTER PUBLICATION {publication} {action} TABLE {list};");

@@ -1,6 +1,6 @@
 //! Reads the rows of all captured tables in one transaction, a batch at a time.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -50,11 +50,13 @@ fn outdated(failure: Failure) -> Error {
 }
 
 impl Snapshot {
-    /// Begins the transaction, with the view of an `exported` snapshot if there is one.
+    /// Begins the transaction, with the view of an `exported` snapshot if there is one. It reads
+    /// the `chosen` tables, or else all.
     pub async fn begin(
         connection: &mut Connection,
         settings: &Arc<Settings>,
         exported: Option<&str>,
+        chosen: Option<&BTreeSet<u32>>,
         mut place: Place,
     ) -> Result<Snapshot> {
         let import = exported
@@ -74,8 +76,15 @@ impl Snapshot {
         place.xid = xid.parse().ok();
 
         let only = &settings.capture.snapshot.tables;
+        let publication = Publication::read(connection, settings).await?;
         let mut tables = Vec::new();
         for table in catalog::tables(connection, settings).await? {
+            // The topic of a table without changes would look current, and never be.
+            let is_frozen = settings.slot.follows_tables && !publication.sends(table.oid);
+            if is_frozen || chosen.is_some_and(|chosen| !chosen.contains(&table.oid)) {
+                continue;
+            }
+
             if only.is_empty() || matches_any(only, &format!("{}.{}", table.schema, table.name))? {
                 tables.push(table);
             }
@@ -92,7 +101,7 @@ impl Snapshot {
 
         Ok(Snapshot {
             settings: settings.clone(),
-            publication: Publication::read(connection, settings).await?,
+            publication,
             tally: Tally::new(tables.len()),
             waiting: tables.into(),
             reading: None,
@@ -161,7 +170,10 @@ impl Snapshot {
     ) -> Result<Reading> {
         let oid = relation.oid;
         let name = qualified(&relation.schema, &relation.name);
-        let readable = self.publication.readable(oid);
+        let mut readable = self.publication.readable(oid);
+        // The changes of a table that inherits from this one come under its own name.
+        readable.is_only |=
+            self.settings.slot.follows_tables && !self.publication.is_partitioned(oid);
         relation.columns = catalog::present_columns(connection, oid).await?;
         relation
             .columns

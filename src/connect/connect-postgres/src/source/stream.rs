@@ -181,6 +181,21 @@ impl Stream {
         Ok((records, Some(position)))
     }
 
+    /// The position after the records that were read.
+    pub fn position(&self) -> Position {
+        self.changes.position
+    }
+
+    /// Keeps the server from ending a stream that is not read for a while.
+    pub async fn keep_alive(&mut self) -> Result<()> {
+        let now = (self.elapsed)();
+        if now >= self.next_status {
+            self.send_status(false).await?;
+            self.next_status = now + POLL_TIME;
+        }
+        Ok(())
+    }
+
     /// Handles messages until the batch is full or its time is up.
     async fn collect(&mut self, catalog: &mut Connection, start: Duration) -> Streamed<()> {
         let mut end = start + POLL_TIME;

@@ -154,13 +154,17 @@ impl Table {
         self.layout.key.iter().map(|slot| slot.column)
     }
 
-    /// Whether an update has changed the key. A replica identity without the key does not tell.
-    pub fn has_new_key(&self, old: &Tuple, new: &Tuple) -> bool {
-        let has_old_key = old.is_whole
+    /// Whether the old row of a change has the key. The replica identity may lack it.
+    pub fn has_key(&self, old: &Tuple) -> bool {
+        old.is_whole
             || self
                 .key_columns()
-                .all(|column| old.cells.get(column) != Some(&Cell::Null));
-        has_old_key
+                .all(|column| old.cells.get(column) != Some(&Cell::Null))
+    }
+
+    /// Whether an update has changed the key. A replica identity without the key does not tell.
+    pub fn has_new_key(&self, old: &Tuple, new: &Tuple) -> bool {
+        self.has_key(old)
             && self
                 .key_columns()
                 .any(|column| old.cells.get(column) != new.cells.get(column))

@@ -11,6 +11,7 @@ use postgres_protocol::escape::escape_literal;
 use super::pgoutput::Relation;
 use super::publication::names;
 use super::settings::Settings;
+use super::survey::{Defect, Survey};
 use super::{CLASS, catalog, keys, session, slot};
 use crate::connection::Connection;
 use crate::qualified;
@@ -103,7 +104,30 @@ async fn cautions(context: Context) -> Result<Vec<String>> {
             qualified(&keyless[0].schema, &keyless[0].name)
         ));
     }
+
+    let survey = Survey::read(&mut connection, &settings).await?;
+    for (_, table) in survey.senders() {
+        let is_settled = match survey.defect(table) {
+            Some((Defect::NoIdentity, _)) => true,
+            Some((Defect::IdentityLacksKey, member)) => gets_identity(&settings, &member.id)?,
+            Some((Defect::Unlogged, _)) => false,
+            None => !settings.slot.follows_tables,
+        };
+        if !is_settled && let Some(obstacle) = survey.obstacle(table) {
+            cautions.push(format!("{} cannot be captured: {obstacle}", table.id));
+        }
+    }
     Ok(cautions)
+}
+
+/// Whether a task would give the table `id` a replica identity other than its primary key.
+fn gets_identity(settings: &Settings, id: &str) -> Result<bool> {
+    for identity in &settings.slot.identities {
+        if !matches!(identity.letter, "d" | "n") && matches(&identity.tables, id)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// The tables without a replica identity that a task would add to the publication.
@@ -142,13 +166,8 @@ async fn keyless_tables(
             _ => false,
         };
 
-        let mut gets_identity = false;
-        for identity in &settings.slot.identities {
-            gets_identity |= identity.letter != "d"
-                && identity.letter != "n"
-                && captured.contains(&oid)
-                && matches(&identity.tables, &format!("{schema}.{name}"))?;
-        }
+        let gets_identity =
+            captured.contains(&oid) && gets_identity(settings, &format!("{schema}.{name}"))?;
         if is_added && !gets_identity {
             keyless.push(Relation {
                 oid,

@@ -89,6 +89,9 @@ fn state(status: Status) -> Json {
     if let Some(progress) = status.progress {
         state["progress"] = progress.into();
     }
+    if !status.warnings.is_empty() {
+        state["warnings"] = status.warnings.into();
+    }
     if let Some(trace) = status.trace {
         state["trace"] = trace.into();
     }

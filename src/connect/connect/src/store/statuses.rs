@@ -62,6 +62,9 @@ pub(crate) struct Status {
     /// What a running task is busy with, as one line. Kafka Connect ignores this field too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub progress: Option<String>,
+    /// What the task does not copy faithfully. Kafka Connect ignores this field too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// Cuts a message, so that a status always fits into a record.

@@ -274,6 +274,28 @@ impl Task {
             .with_now(|local| local.reports.set_progress(&self.id, progress));
     }
 
+    /// Shows `warnings` in the status, and logs those that are new.
+    fn set_warnings(&self, warnings: &[String]) {
+        /// A status must fit into a record.
+        const SHOWN_MAX: usize = 20;
+
+        let first = warnings.iter().take(SHOWN_MAX);
+        let mut shown = Vec::from_iter(first.map(|warning| self.presentable(warning)));
+        if warnings.len() > SHOWN_MAX {
+            shown.push(format!("and {} more", warnings.len() - SHOWN_MAX));
+        }
+
+        let before = self
+            .worker
+            .local
+            .with_now(|local| local.reports.set_warnings(&self.id, shown.clone()));
+        self.worker.reported.raise();
+
+        for warning in shown.iter().filter(|warning| !before.contains(warning)) {
+            self.warn(warning);
+        }
+    }
+
     fn started(&self, how: &str) {
         self.log(&format!("started, {how}"));
         self.set_state(Phase::Running, None);

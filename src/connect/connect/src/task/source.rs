@@ -222,6 +222,7 @@ struct Reader<'t> {
 impl Reader<'_> {
     async fn run(mut self, queue: mpsc::Sender<Converted>) -> Result<()> {
         let queue_bytes = Arc::new(Semaphore::new(QUEUED_BYTES_MAX));
+        let mut shown_warnings: Option<Vec<String>> = None;
         loop {
             let committed = self.committed.with(std::mem::take).await;
             if !committed.is_empty() {
@@ -236,6 +237,12 @@ impl Reader<'_> {
                     self.task.set_progress(&line);
                 }
                 None => {}
+            }
+
+            let warnings = self.source.warnings();
+            if shown_warnings.as_deref() != Some(warnings) {
+                self.task.set_warnings(warnings);
+                shown_warnings = Some(warnings.to_vec());
             }
             self.task.counters.read.inc_by(batch.records.len() as u64);
 

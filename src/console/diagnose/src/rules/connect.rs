@@ -22,6 +22,9 @@ struct Status {
     state: String,
     /// Only Milena's workers write it.
     failing_since: Option<i64>,
+    /// Only Milena's workers write them. Each names a table.
+    #[serde(default)]
+    warnings: Vec<String>,
 }
 
 /// Whether `name` is like `connect-status` or `connect-cluster-status`.
@@ -87,8 +90,27 @@ pub(crate) fn findings(
         {
             findings.extend(stalled_connector(connector, *task, since, now, older_than));
         }
+
+        if connectors.should_run(connector) {
+            for warning in &status.warnings {
+                findings.push(unfaithful_connector(connector, warning));
+            }
+        }
     }
     findings
+}
+
+fn unfaithful_connector(connector: &str, warning: &str) -> Finding {
+    // A warning says what is wrong, and then what to do.
+    let (what, advice) = match warning.split_once(". ") {
+        Some((what, advice)) => (what, advice.to_owned()),
+        None => (
+            warning,
+            format!("see `milena connector status {}`", last_argument(connector)),
+        ),
+    };
+    let what = format!("connector {}: {what}", quoted(connector));
+    Finding::warning("connector-warning", what, advice).about("connector", connector)
 }
 
 /// The finding for a task that has not worked `since`, if that is `older_than`.

@@ -61,6 +61,10 @@ pub(super) async fn run(runtime: &Runtime, api: &Api, database: &Database) -> Re
     }
 
     follow_snapshot(runtime, api, name).await?;
+    for warning in show::task_warnings(&api.get(&path(name, "/status")).await?) {
+        output::progress(format_args!("warning: {}", printable(&warning)));
+    }
+
     let topics = worker.topics(name).await;
     api.print(&json!({ "name": name, "topics": topics }), |_| {
         if topics.is_empty() {

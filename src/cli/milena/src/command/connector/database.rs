@@ -91,6 +91,16 @@ impl Database {
         );
         set("producer.override.compression.type", "zstd");
 
+        // The only record of a row that never changes must not expire.
+        for key in [
+            "partitions",
+            "replication.factor",
+            "retention.ms",
+            "retention.bytes",
+        ] {
+            set(&format!("topic.creation.default.{key}"), "-1");
+        }
+
         match login.vendor {
             Vendor::Postgres => {
                 set(
@@ -103,9 +113,8 @@ impl Database {
                 set("slot.name", &format!("milena_{name}"));
                 set("publication.name", &format!("milena_{name}"));
                 set("publication.autocreate.mode", "filtered");
-                if !self.tables.is_empty() {
-                    set("publish.via.partition.root", "true");
-                }
+                set("publication.follow.tables", "true");
+                set("publish.via.partition.root", "true");
 
                 for name in POSTGRES_TLS {
                     let value = LocalSources.variable(&format!("PG{}", name.to_uppercase()));
@@ -120,6 +129,8 @@ impl Database {
                 set("database.include.list", &literal_pattern(&login.database));
                 set("table.include.list", &self.table_patterns(&login.database));
                 set("include.schema.changes", "false");
+                // By default, the upper half of BIGINT UNSIGNED becomes negative.
+                set("bigint.unsigned.handling.mode", "precise");
 
                 // Each replica needs its own id, and people choose small ones.
                 let server_id = 1_000_000_000 + runtime.random_below(1_000_000_000);

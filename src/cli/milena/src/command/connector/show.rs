@@ -101,6 +101,16 @@ pub fn status(status: &Value) {
     let mut rows = vec![row("connector".to_owned(), &status["connector"])];
     rows.extend(items(&status["tasks"]).map(|task| row(format!("task {}", task["id"]), task)));
     output::table(&["PART", "STATE", "WORKER", "REASON"], &rows);
+
+    for warning in task_warnings(status) {
+        output::line(format_args!("warning: {}", output::printable(&warning)));
+    }
+}
+
+/// What the tasks in a connector's `status` do not copy faithfully.
+pub fn task_warnings(status: &Value) -> Vec<String> {
+    let warnings = items(&status["tasks"]).flat_map(|task| items(&task["warnings"]));
+    warnings.map(text).collect()
 }
 
 /// What a validation holds against a new connector.

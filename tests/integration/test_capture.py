@@ -1,0 +1,353 @@
+"""What becomes of a captured database in its first weeks: migrations, restarts and retention."""
+
+import http.server
+import json
+import subprocess
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from http import HTTPStatus
+from urllib.parse import quote
+
+from harness import programs
+from harness.cluster import Cluster
+from harness.lab import Lab, Settings, run
+from harness.mysql import MySql
+from harness.postgres import PASSWORD, Postgres
+from harness.user import User
+from harness.waiting import PATIENCE_SECONDS, until, until_equal
+
+ORDERS = "CREATE TABLE orders (id int PRIMARY KEY, amount int); INSERT INTO orders VALUES (1, 10), (2, 20);"
+
+
+class Shop:
+    """A node with Connect and SQL, and its connector `shop`."""
+
+    def __init__(self, lab: Lab, settings: Settings | None = None) -> None:
+        self.user = User(lab, ("connect", "registry", "sql"), settings)
+        self.cluster = self.user.cluster
+
+    def connector(self, *arguments: str, code: int | None = 0) -> str:
+        command = [programs.milena(), "connector", *arguments, "--connect", self.cluster.url("connect")]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_SECONDS, check=False)
+        assert code in (None, done.returncode), done.stderr
+        return done.stdout + done.stderr
+
+    def capture(self, postgres: Postgres, *flags: str, user: str = "cdc", code: int = 0) -> str:
+        url = f"postgres://{user}:{quote(PASSWORD)}@127.0.0.1:{postgres.port}/postgres"
+        return self.connector("capture", url, "--name", "shop", *flags, code=code)
+
+    def status(self) -> str:
+        return self.connector("status", "shop", code=None)
+
+    def until_warned(self, *texts: str) -> None:
+        def is_warned() -> bool:
+            return any(all(text in line for text in texts) for line in self.status().splitlines())
+
+        until(f"the status has {texts}", is_warned)
+
+    def events(self, table: str) -> list[dict[str, object]]:
+        records = self.cluster.records(f"shop.public.{table}")
+        return [json.loads(record["value"])["payload"] for record in records if record["value"]]
+
+    def until_equal(self, postgres: Postgres, table: str) -> None:
+        """Waits until the last events of the keys are the rows of the table."""
+
+        def rows() -> list[object]:
+            latest = {}
+            for record in self.cluster.records(f"shop.public.{table}"):
+                key = json.loads(record["key"])["payload"]["id"]
+                latest[key] = record["value"] and json.loads(record["value"])["payload"]["after"]
+            return [row for _, row in sorted(latest.items()) if row]
+
+        expected = json.loads(postgres.sql(f"SELECT json_agg(t ORDER BY id) FROM {table} t"))
+        until_equal(f"the topic has the rows of {table}", rows, expected)
+
+    def query(self, text: str, *flags: str) -> tuple[list[str], str]:
+        """The rows, and the warnings."""
+        done = self.user.run("sql", "--format", "csv", *flags, text)
+        return done.stdout.split()[1:], done.stderr
+
+    @contextmanager
+    def down(self) -> Iterator[None]:
+        self.connector("stop", "shop")
+        until("the task has ended", lambda: "task 0" not in self.status())
+        yield
+        self.connector("resume", "shop")
+
+
+def published(postgres: Postgres) -> list[str]:
+    return postgres.sql("SELECT tablename FROM pg_publication_tables ORDER BY 1").split()
+
+
+def test_a_table_is_published_only_while_that_cannot_harm_the_application(lab: Lab, postgres: Postgres) -> None:
+    shop = Shop(lab)
+    postgres.sql(f"{ORDERS} CREATE TABLE stock (id int PRIMARY KEY); INSERT INTO stock VALUES (1), (2)")
+    assert "warning" not in shop.capture(postgres)
+
+    with shop.down():
+        postgres.sql("CREATE TABLE tags (id int); INSERT INTO tags VALUES (1), (2); CREATE UNLOGGED TABLE cache (id int PRIMARY KEY)")
+    shop.until_warned("public.tags is not captured", "REPLICA IDENTITY FULL")
+    shop.until_warned("public.cache is not captured", "SET LOGGED")
+    postgres.sql("DELETE FROM tags WHERE id = 1; INSERT INTO orders VALUES (3, 30)")
+    shop.until_equal(postgres, "orders")
+    assert "public.tags" in shop.connector("logs", "shop")
+    doctor = [programs.milena(), "doctor", "--json", "-b", shop.cluster.bootstrap]
+    until("doctor names the table", lambda: "public.tags" in run(doctor, check=False))
+
+    postgres.sql("ALTER TABLE stock DROP CONSTRAINT stock_pkey")
+    shop.until_warned("public.stock is not captured")
+    postgres.sql("DELETE FROM stock WHERE id = 1")
+
+    postgres.sql("ALTER TABLE tags ADD PRIMARY KEY (id); ALTER TABLE stock ADD PRIMARY KEY (id); DROP TABLE cache")
+    shop.until_equal(postgres, "tags")
+    shop.until_warned("public.stock", "rows that no longer exist")
+    assert "tags" not in shop.status()
+
+
+def test_a_table_that_the_user_may_not_publish_or_read_stops_no_other(lab: Lab, postgres: Postgres) -> None:
+    shop = Shop(lab)
+    postgres.sql(f"{ORDERS} CREATE ROLE ann LOGIN REPLICATION PASSWORD '{PASSWORD}'; GRANT SELECT ON orders TO ann")
+    assert "only the owner" in shop.capture(postgres, user="ann", code=1)
+    postgres.sql("ALTER TABLE orders OWNER TO ann; GRANT CREATE ON DATABASE postgres TO ann")
+    shop.capture(postgres, user="ann")
+
+    postgres.sql("CREATE TABLE wages (id int PRIMARY KEY); INSERT INTO wages VALUES (1); INSERT INTO orders VALUES (3, 30)")
+    shop.until_warned("public.wages is not captured", "SELECT")
+    shop.until_equal(postgres, "orders")
+    postgres.sql("ALTER TABLE wages OWNER TO ann")
+    shop.until_equal(postgres, "wages")
+
+
+def test_new_renamed_and_altered_tables_are_copied(lab: Lab, postgres: Postgres) -> None:
+    shop = Shop(lab)
+    postgres.sql(ORDERS)
+    shop.capture(postgres)
+
+    postgres.sql("CREATE TABLE refunds (id int PRIMARY KEY, amount int); INSERT INTO refunds VALUES (1, 1), (2, 2)")
+    shop.until_equal(postgres, "refunds")
+    postgres.sql("DELETE FROM refunds WHERE id = 1; ALTER TABLE refunds ADD fee int DEFAULT 5; ALTER TABLE refunds RENAME amount TO net")
+    shop.until_equal(postgres, "refunds")
+    postgres.sql("ALTER TABLE refunds RENAME TO returns")
+    shop.until_equal(postgres, "returns")
+
+    def is_settled() -> bool:
+        return "snapshot" not in shop.connector("offsets", "shop")
+
+    until("the end of the copy is stored", is_settled)
+    with shop.down():
+        postgres.sql("CREATE TABLE notes (id int PRIMARY KEY); INSERT INTO notes VALUES (1)")
+    shop.until_equal(postgres, "notes")
+
+    assert [event["op"] for event in shop.events("orders")] == ["r", "r"]
+    assert "warning" not in shop.status()
+
+    postgres.sql("ALTER TABLE orders ALTER id TYPE bigint")
+    shop.until_warned("primary key of public.orders has changed")
+
+
+def test_a_copy_waits_for_an_open_transaction_and_survives_a_restart(lab: Lab) -> None:
+    postgres = Postgres(lab, "max_prepared_transactions=1")
+    shop = Shop(lab)
+    postgres.sql(ORDERS)
+    shop.capture(postgres)
+
+    for table, restarts in ("first", False), ("second", True):
+        with shop.down():
+            postgres.sql(f"CREATE TABLE {table} (id int PRIMARY KEY); INSERT INTO {table} VALUES (1)")
+            postgres.sql(f"BEGIN; INSERT INTO {table} VALUES (2); PREPARE TRANSACTION 'open'")
+        until("the table is published", lambda table=table: table in published(postgres))
+
+        # The other tables go on meanwhile.
+        for _ in range(3):
+            postgres.sql("UPDATE orders SET amount = amount + 1")
+            shop.until_equal(postgres, "orders")
+        assert not shop.events(table)
+
+        if restarts:
+            shop.connector("restart", "shop")
+        postgres.sql("COMMIT PREPARED 'open'")
+        shop.until_equal(postgres, table)
+        until("the end of the copy is stored", lambda: "snapshot" not in shop.connector("offsets", "shop"))
+
+
+def test_partitions_come_under_their_table_and_heirs_under_their_own_names(lab: Lab, postgres: Postgres) -> None:
+    shop = Shop(lab)
+    postgres.sql(f"""{ORDERS} CREATE TABLE rush (PRIMARY KEY (id)) INHERITS (orders); INSERT INTO rush VALUES (7, 70);
+        CREATE TABLE payments (id int PRIMARY KEY) PARTITION BY RANGE (id);
+        CREATE TABLE early PARTITION OF payments FOR VALUES FROM (0) TO (10); INSERT INTO payments VALUES (1), (2)""")
+    assert "5 rows of 3 tables" in shop.capture(postgres)
+
+    postgres.sql("""CREATE TABLE late PARTITION OF payments DEFAULT; INSERT INTO payments VALUES (3), (30);
+        DELETE FROM payments WHERE id = 1""")
+    shop.until_equal(postgres, "payments")
+    assert not shop.events("early") + shop.events("late")
+    assert len(shop.events("orders")) == 2
+
+
+def test_a_delete_never_gets_an_invented_key(lab: Lab, postgres: Postgres) -> None:
+    shop = Shop(lab)
+    by_email = "ALTER TABLE users REPLICA IDENTITY USING INDEX users_email_key;"
+    postgres.sql(f"""{ORDERS} CREATE TABLE users (id int PRIMARY KEY, email text NOT NULL UNIQUE); {by_email}
+        INSERT INTO users VALUES (0, 'a'), (1, 'b')""")
+    assert "replica identity of public.users lacks its key" in shop.capture(postgres, code=1)
+    postgres.sql("ALTER TABLE users REPLICA IDENTITY DEFAULT")
+    shop.capture(postgres)
+
+    postgres.sql(f"BEGIN; {by_email} DELETE FROM users WHERE id = 1; DELETE FROM orders WHERE id = 1; COMMIT")
+    shop.until_equal(postgres, "orders")
+    shop.until_warned("public.users is not captured", "replica identity")
+    assert [event["op"] for event in shop.events("users")] == ["r", "r"]
+
+
+def test_a_configuration_for_debezium_keeps_its_records_and_gets_warnings(lab: Lab, postgres: Postgres) -> None:
+    shop = Shop(lab)
+    postgres.sql(f"""{ORDERS} CREATE TABLE log (id int);
+        CREATE TABLE payments (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE rest PARTITION OF payments DEFAULT""")
+    source = {"name": "shop", "publication.autocreate.mode": "filtered", "value.converter": "JsonConverter"}
+    shop.connector("create", str(lab.properties("source", postgres.source("shop") | source)))
+    shop.until_warned("Postgres refuses UPDATE and DELETE in public.log")
+    shop.until_warned("public.payments gets only snapshots")
+    until("the snapshot is stored", lambda: shop.events("orders"))
+
+    postgres.sql("INSERT INTO log VALUES (1); CREATE TABLE refunds (id int PRIMARY KEY); ALTER TABLE orders ADD fee int DEFAULT 5")
+    until("the insert arrives", lambda: shop.events("log"))
+    shop.until_warned("public.refunds is not captured", "ALTER PUBLICATION")
+    shop.until_warned("public.orders without events: fee")
+
+    with shop.down():
+        postgres.sql("CREATE UNLOGGED TABLE cache (id int PRIMARY KEY)")
+    shop.until_warned("public.refunds was published or renamed after the snapshot")
+    assert len(shop.events("orders")) == 2
+
+
+def test_a_live_table_keeps_its_rows_or_says_why_not(lab: Lab, postgres: Postgres) -> None:
+    shop = Shop(lab, {"log.retention.ms": 500, "log.retention.check.interval.ms": 200, "log.initial.task.delay.ms": 0})
+    postgres.sql(ORDERS)
+    shop.capture(postgres)
+    server = ("--server", shop.cluster.url("sql"))
+
+    def declare(name: str, key: str, topic: str = "shop.public.orders") -> None:
+        columns = f"k STRUCT<{key} BIGINT> PRIMARY KEY, after STRUCT<amount INT>"
+        shop.user.sql(f"CREATE TABLE {name} ({columns}) WITH (kafka_topic='{topic}', format='JSON');")
+
+    # This topic has the broker's retention, and its record is younger than those of the snapshot.
+    shop.user.produce("plain", {"key": {"id": 1}, "value": {"after": {"amount": 1}}})
+    declare("plain", "id", "plain")
+    until("the query warns", lambda: "Retention" in shop.query("SELECT * FROM plain", *server)[1])
+    declare("orders", "id")
+    assert shop.query("SELECT SUM(after->amount) FROM orders", *server) == (["30"], "")
+
+    declare("mistaken", "order_id")
+    assert "key lacks: id" in shop.query("SELECT SUM(after->amount) FROM mistaken", *server)[1]
+
+    # The schema is a part of each key's bytes.
+    postgres.sql("ALTER TABLE orders ALTER id TYPE bigint; UPDATE orders SET amount = 7; DELETE FROM orders WHERE id = 2")
+    until_equal("the table follows", lambda: shop.query("SELECT after->amount FROM orders", *server)[0], ["7"])
+
+
+def test_a_query_warns_of_each_column_that_the_change_event_hides(lab: Lab, postgres: Postgres) -> None:
+    shop = Shop(lab)
+    postgres.sql("""CREATE TABLE events (id int PRIMARY KEY, source text, payload text, ts_ms int, schema text);
+        INSERT INTO events VALUES (1, 'a', 'b', 3, 'c')""")
+    shop.capture(postgres)
+
+    for column, value in ("source", "a"), ("payload", "b"), ("ts_ms", "3"), ("schema", "c"):
+        assert f"after->{column}" in shop.query(f"SELECT id FROM `shop.public.events` WHERE `{column}` IS NULL")[1]
+        assert shop.query(f"SELECT after->`{column}` FROM `shop.public.events`") == ([value], "")
+
+
+def test_mysql_keeps_large_numbers_and_names_cascades(lab: Lab, mysql: MySql) -> None:
+    shop = Shop(lab)
+    largest = str(2**64 - 1)
+    refers = "(id int PRIMARY KEY, customer bigint unsigned, FOREIGN KEY (customer) REFERENCES customers (id) ON DELETE"
+    mysql.sql(f"""CREATE DATABASE shop; USE shop; CREATE TABLE customers (id bigint unsigned PRIMARY KEY, n int);
+        INSERT INTO customers VALUES (1, 1), ({largest}, 2); CREATE TABLE orders {refers} CASCADE)""")
+    url = f"mysql://cdc:{quote(mysql.source('shop')['database.password'])}@127.0.0.1:{mysql.port}/shop"
+    assert "shop.orders gets no events" in shop.connector("capture", url)
+    assert shop.query("SELECT id FROM `shop.shop.customers`")[0] == ["1", largest]
+
+    columns = "k STRUCT<id DECIMAL(20, 0)> PRIMARY KEY, after STRUCT<n INT>"
+    shop.user.sql(f"CREATE TABLE customers ({columns}) WITH (kafka_topic='shop.shop.customers', format='JSON');")
+    assert shop.query("SELECT k->id FROM customers", "--server", shop.cluster.url("sql"))[0] == ["1", largest]
+
+    mysql.sql(f"USE shop; CREATE TABLE notes {refers} SET NULL)")
+    shop.until_warned("shop.notes", "ON DELETE SET NULL")
+
+
+class WriteOnceBucket(http.server.ThreadingHTTPServer):
+    """Demands If-None-Match, as a policy of S3 can. It stores the second object without a reply."""
+
+    def __init__(self) -> None:
+        super().__init__(("127.0.0.1", 0), BucketRequest)
+        self.objects: dict[str, bytes] = {}
+
+
+class BucketRequest(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    server: WriteOnceBucket
+
+    def reply(self, status: HTTPStatus, body: bytes) -> None:
+        self.send_response(status)
+        self.send_header("Content-Length", str(len(body)))
+        self.send_header("ETag", '"1"')
+        self.send_header("Last-Modified", self.date_time_string())
+        self.end_headers()
+        self.wfile.write(body)
+
+    def refuse(self, status: HTTPStatus, code: str) -> None:
+        self.reply(status, f"<Error><Code>{code}</Code></Error>".encode())
+
+    def do_GET(self) -> None:
+        if "list-type" in self.path:
+            self.reply(HTTPStatus.OK, b"<ListBucketResult></ListBucketResult>")
+        elif self.path in self.server.objects:
+            self.reply(HTTPStatus.OK, self.server.objects[self.path])
+        else:
+            self.refuse(HTTPStatus.NOT_FOUND, "NoSuchKey")
+
+    def do_PUT(self) -> None:
+        objects = self.server.objects
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        if self.headers["If-None-Match"] != "*":
+            self.refuse(HTTPStatus.FORBIDDEN, "AccessDenied")
+        elif self.path in objects:
+            self.refuse(HTTPStatus.PRECONDITION_FAILED, "PreconditionFailed")
+        else:
+            objects[self.path] = body
+            if len(objects) == 2:
+                self.close_connection = True
+            else:
+                self.reply(HTTPStatus.OK, b"")
+
+
+def test_the_s3_sink_goes_on_if_a_refused_object_is_its_own(lab: Lab) -> None:
+    cluster = Cluster(lab, services=("connect",))
+    with WriteOnceBucket() as bucket:
+        threading.Thread(target=bucket.serve_forever, daemon=True).start()
+        sink = {
+            "name": "archive",
+            "connector.class": "io.confluent.connect.s3.S3SinkConnector",
+            "topics": "orders",
+            "flush.size": 1,
+            "s3.bucket.name": "lake",
+            "s3.region": "us-east-1",
+            "store.url": f"http://127.0.0.1:{bucket.server_port}",
+            "aws.access.key.id": "made-up",
+            "aws.secret.access.key": "made-up",
+            "format.class": "io.confluent.connect.s3.format.json.JsonFormat",
+            "value.converter": "JsonConverter",
+            "value.converter.schemas.enable": "false",
+        }
+        connector = [programs.milena(), "connector", "--connect", cluster.url("connect")]
+        cluster.milena("topic", "create", "orders")
+        run([*connector, "create", lab.properties("sink", sink)])
+        for count in range(1, 4):
+            cluster.milena("produce", "orders", stdin=json.dumps({"id": count}))
+            until(f"the bucket has {count} objects", lambda count=count: len(bucket.objects) == count)
+
+        # An object of another writer is not taken for the sink's own.
+        bucket.objects[min(bucket.objects).replace("0000000000", "0000000003")] = b"foreign"
+        cluster.milena("produce", "orders", stdin=json.dumps({"id": 4}))
+        until("the sink objects", lambda: "exists with other content" in run([*connector, "logs", "archive"]))
+        bucket.shutdown()
