@@ -822,5 +822,10 @@ async fn check_beyond_promises(context: &RunContext, plan: &Plan) {
 
     let has_settled = || cluster.no_replica_moves() || !cluster.serves();
     drop(until(context, "replicas are on their way", has_settled).await);
+
+    // A follower that was away lacks records without having lost any.
+    let have_caught_up = || plan.partitions().all(|tp| have_equal_ends(cluster, tp));
+    let catching_up = until(context, "followers are behind", have_caught_up);
+    drop(runtime.timeout(SERVE_TIMEOUT_BEYOND, catching_up).await);
     report_files(context, plan);
 }
