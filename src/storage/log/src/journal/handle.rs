@@ -98,6 +98,8 @@ pub(super) struct Parts {
     pub marker_places: Semaphore,
     admissions: Arc<Semaphore>,
     lost: BTreeSet<String>,
+    /// Where an operator may have moved such a log.
+    other_disks: Vec<Arc<dyn Disk>>,
 }
 
 pub(super) struct State {
@@ -212,6 +214,7 @@ impl Journal {
             marker_places: Semaphore::new(MARKERS_AT_ONCE),
             admissions: Arc::new(Semaphore::new(ADMISSIONS_MAX)),
             lost,
+            other_disks: surroundings.other_disks.clone(),
         })))
     }
 
@@ -227,7 +230,7 @@ impl Journal {
         if self.0.lost.is_empty() {
             return Ok(());
         }
-        lost::forget_opened(&self.0.disk, &self.0.lost).await
+        lost::forget_opened(&self.0.disk, &self.0.other_disks, &self.0.lost).await
     }
 
     /// Whether commits may use it.

@@ -67,15 +67,21 @@ pub(super) async fn note_marked_logs(
 
 /// Removes those of the `lost` logs from the file that were opened since, or are gone. One that
 /// could not be opened still has its marker. Nobody knows of its loss, so it stays in the file.
-pub(super) async fn forget_opened(disk: &Arc<dyn Disk>, lost: &BTreeSet<String>) -> io::Result<()> {
+pub(super) async fn forget_opened(
+    disk: &Arc<dyn Disk>,
+    other_disks: &[Arc<dyn Disk>],
+    lost: &BTreeSet<String>,
+) -> io::Result<()> {
     let mut unopened = BTreeSet::new();
     for dir in lost {
-        let may_be_marked = match has_marker(disk, dir).await {
-            Ok(is_marked) => is_marked,
-            Err(error) => error.kind() != io::ErrorKind::NotFound,
-        };
-        if may_be_marked {
-            unopened.insert(dir.clone());
+        // An operator may have moved the log.
+        for place in std::iter::once(disk).chain(other_disks) {
+            match has_marker(place, dir).await {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                Ok(false) => {}
+                Ok(true) | Err(_) => drop(unopened.insert(dir.clone())),
+            }
+            break;
         }
     }
 
