@@ -118,6 +118,11 @@ def test_a_table_that_the_user_may_not_publish_or_read_stops_no_other(lab: Lab, 
     postgres.sql("ALTER TABLE wages OWNER TO ann")
     shop.until_equal(postgres, "wages")
 
+    postgres.sql("ALTER TABLE wages ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY, ADD bonus int DEFAULT 1")
+    shop.until_warned("public.wages needs a new copy")
+    postgres.sql("INSERT INTO orders VALUES (4, 40)")
+    shop.until_equal(postgres, "orders")
+
 
 def test_new_renamed_and_altered_tables_are_copied(lab: Lab, postgres: Postgres) -> None:
     shop = Shop(lab)
@@ -183,6 +188,57 @@ def test_partitions_come_under_their_table_and_heirs_under_their_own_names(lab: 
     shop.until_equal(postgres, "payments")
     assert not shop.events("early") + shop.events("late")
     assert len(shop.events("orders")) == 2
+
+
+def test_attached_and_dropped_partitions_are_copied_or_named(lab: Lab, postgres: Postgres) -> None:
+    shop = Shop(lab)
+    postgres.sql("""CREATE TABLE payments (id int PRIMARY KEY, note text) PARTITION BY RANGE (id);
+        CREATE TABLE early PARTITION OF payments FOR VALUES FROM (0) TO (10); INSERT INTO payments VALUES (1, 'a')""")
+    shop.capture(postgres)
+
+    postgres.sql("CREATE SCHEMA staging; CREATE TABLE staging.late (LIKE payments); INSERT INTO staging.late VALUES (20, 'b')")
+    postgres.sql("ALTER TABLE payments ATTACH PARTITION staging.late DEFAULT")
+    shop.until_equal(postgres, "payments")
+    postgres.sql("ALTER TABLE payments DROP note, ADD note text")
+    shop.until_equal(postgres, "payments")
+
+    postgres.sql("DROP TABLE early")
+    shop.until_warned("A partition has left public.payments")
+
+
+def test_a_migration_while_the_task_is_down_is_reported(lab: Lab, postgres: Postgres) -> None:
+    shop = Shop(lab)
+    postgres.sql(ORDERS)
+    shop.capture(postgres)
+    until("the end of the snapshot is stored", lambda: '"snapshot' not in shop.connector("offsets", "shop", "--json"))
+
+    with shop.down():
+        postgres.sql("ALTER TABLE orders RENAME TO sales")
+    shop.until_warned("while the connector was not running")
+
+
+def test_a_hidden_column_stays_hidden_while_a_key_is_replaced(lab: Lab, postgres: Postgres) -> None:
+    shop = Shop(lab)
+    postgres.sql(ORDERS)
+    shop.capture(postgres)
+    postgres.sql("ALTER PUBLICATION milena_shop SET TABLE orders (id); ALTER TABLE orders DROP CONSTRAINT orders_pkey")
+    shop.until_warned("public.orders needs a change")
+
+    postgres.sql("ALTER TABLE orders ADD PRIMARY KEY (id); INSERT INTO orders VALUES (3, 30)")
+    until_equal("the insert arrives", lambda: shop.events("orders")[-1]["after"], {"id": 3})
+
+
+def test_a_copy_gives_way_to_the_next_migration(lab: Lab, postgres: Postgres) -> None:
+    shop = Shop(lab)
+    postgres.sql(ORDERS)
+    shop.capture(postgres)
+
+    # The copy of so many rows takes far longer than the second migration waits.
+    postgres.sql("BEGIN; CREATE TABLE big (id int PRIMARY KEY); INSERT INTO big SELECT generate_series(1, 3000000); COMMIT")
+    until("the copy has begun", lambda: "shop.public.big" in shop.cluster.milena("topic", "list"))
+    postgres.sql("SET lock_timeout = '20s'; TRUNCATE big; INSERT INTO orders VALUES (3, 30)")
+    shop.until_warned("public.big will be made again")
+    shop.until_equal(postgres, "orders")
 
 
 def test_a_delete_never_gets_an_invented_key(lab: Lab, postgres: Postgres) -> None:
@@ -271,7 +327,9 @@ def test_mysql_keeps_large_numbers_and_names_cascades(lab: Lab, mysql: MySql) ->
     shop.user.sql(f"CREATE TABLE customers ({columns}) WITH (kafka_topic='shop.shop.customers', format='JSON');")
     assert shop.query("SELECT k->id FROM customers", "--server", shop.cluster.url("sql"))[0] == ["1", largest]
 
-    mysql.sql(f"USE shop; CREATE TABLE notes {refers} SET NULL)")
+    mysql.sql("USE shop; CREATE TABLE notes (id int PRIMARY KEY, customer bigint unsigned); INSERT INTO notes VALUES (1, 1)")
+    until("the insert arrives", lambda: shop.cluster.records("shop.shop.notes"))
+    mysql.sql("USE shop; ALTER TABLE notes ADD FOREIGN KEY (customer) REFERENCES customers (id) ON DELETE SET NULL")
     shop.until_warned("shop.notes", "ON DELETE SET NULL")
 
 

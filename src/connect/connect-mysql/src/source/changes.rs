@@ -35,6 +35,8 @@ pub struct Changes {
     pub tables: Tables,
     /// Whether `tables` has changed since it was stored.
     pub has_new_tables: bool,
+    /// Whether a statement has defined or altered a table, if only its foreign keys.
+    pub has_migration: bool,
     /// By the number that the log gives them.
     mapped: BTreeMap<u64, Mapped>,
     /// The statement of the next event, which the caller sets: it may need a character set.
@@ -79,6 +81,7 @@ impl Changes {
         Changes {
             tables,
             has_new_tables: false,
+            has_migration: false,
             mapped: BTreeMap::new(),
             parsed: None,
             truncated: None,
@@ -225,6 +228,7 @@ impl Changes {
         // The stored tables already have the changes of the delivered events.
         if self.read >= self.position.delivered {
             for change in statement.changes() {
+                self.has_migration = true;
                 if self.tables.apply(change) {
                     self.has_new_tables = true;
                     self.mapped.clear();

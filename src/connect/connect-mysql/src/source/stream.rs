@@ -116,6 +116,11 @@ impl Stream {
         std::mem::take(&mut self.changes.has_new_tables).then_some(&self.changes.tables)
     }
 
+    /// Whether a table was defined or altered since the last call.
+    pub fn take_migration(&mut self) -> bool {
+        std::mem::take(&mut self.changes.has_migration)
+    }
+
     /// Handles events until the batch is full or its time is up.
     async fn collect(&mut self, server: &mut Server) -> Result<()> {
         let heartbeat = self.settings.capture.heartbeat.unwrap_or(POLL_TIME);

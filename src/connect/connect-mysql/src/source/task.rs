@@ -242,6 +242,8 @@ impl Task {
                     && let Some(tables) = stream.take_new_tables()
                 {
                     self.unsent = self.store.save(tables);
+                }
+                if stream.take_migration() {
                     self.warnings =
                         catalog::cascades(&mut self.server.connection, &self.settings).await?;
                 }

@@ -4,6 +4,7 @@ mod catalog;
 mod changes;
 mod envelope;
 mod events;
+mod form;
 mod fuzz;
 mod history;
 mod keys;
@@ -22,6 +23,7 @@ mod start;
 mod stream;
 mod survey;
 mod table;
+mod table_copy;
 #[cfg(test)]
 mod tests;
 mod types;
@@ -29,7 +31,6 @@ mod validate;
 mod visibility;
 mod watch;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -51,14 +52,17 @@ use self::position::{LogId, Phase, Position, Stored};
 use self::settings::Settings;
 use self::snapshot::Snapshot;
 use self::stream::{Stop, Stream};
+use self::table_copy::TableCopy;
 pub use self::validate::SourceValidator;
-use self::watch::Watch;
+use self::watch::{WRITERS_PATIENCE, Watch};
 use crate::connection::Connection;
 
 const CLASS: &str = "io.debezium.connector.postgresql.PostgresConnector";
 /// A batch ends when this much was read for it.
 const BATCH_BYTES: usize = 1 << 20;
 const POLL_TIME: Duration = Duration::from_secs(1);
+/// The field of an offset by which the next start notices a migration.
+const DIGEST: &str = "tables_digest";
 /// The SQL for the end of the write-ahead log, also on a standby.
 const LOG_END: &str =
     "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END";
@@ -80,13 +84,6 @@ enum Stage {
     /// cannot. It takes the replication connection if one is left.
     BeforeStream(Option<Box<Connection>>),
     Stream(Box<Stream>, Option<Box<TableCopy>>),
-}
-
-/// A snapshot of some tables, during which the stream pauses.
-struct TableCopy {
-    tables: BTreeSet<u32>,
-    snapshot: Snapshot,
-    events: Events,
 }
 
 struct Task {
@@ -121,12 +118,12 @@ impl Task {
             _ => None,
         };
 
-        let runtime = context.runtime;
-        let mut connection = session::for_queries(&runtime, &settings).await?;
-        if let Some(sql) = &settings.initial_statements {
-            connection.query(sql).await?;
-        }
+        let digest = context
+            .offset(&partition)
+            .and_then(|offset| offset[DIGEST].as_u64());
 
+        let runtime = context.runtime;
+        let mut connection = connect(&runtime, &settings).await?;
         let [places] = connection.row("SELECT scale(0::money::numeric)").await?;
         settings.modes.server_money_places = places.parse().unwrap_or(2);
 
@@ -143,6 +140,11 @@ impl Task {
             progress: None,
         };
         task.prepare(stored, None).await?;
+
+        let is_migrated = digest.is_some() && digest != task.watch.digest().map(u64::from);
+        if is_migrated && !matches!(task.stage, Stage::Snapshot(..)) {
+            task.watch.on_missed_migration();
+        }
         Ok(task)
     }
 
@@ -194,8 +196,14 @@ impl Task {
 
         // A table may have been published only now. Creating a slot waits for open transactions, but
         // a repeated snapshot creates none, and would miss what they have written.
-        if settings.slot.follows_tables && start.takes_snapshot && start.position.is_some() {
-            watch::wait_for_writers(runtime, connection, settings, Duration::MAX).await?;
+        if settings.slot.follows_tables
+            && start.takes_snapshot
+            && start.position.is_some()
+            && !watch::wait_for_writers(runtime, connection, settings, WRITERS_PATIENCE).await?
+        {
+            let message = "The snapshot waits for a transaction that has been writing to a captured \
+                           table for long. Find it in pg_stat_activity or pg_prepared_xacts, and end it";
+            return Err(Error::Retriable(message.to_owned()));
         }
         if start.drops_slot {
             slot::remove(connection, settings).await?;
@@ -352,11 +360,14 @@ impl Task {
 
         let mut offsets = Vec::new();
         if let Some(position) = position {
+            let stored = self.stored(self.watch.marked(position));
+            let mut offset = stored.to_offset(&self.settings.slot.publication);
+            if self.settings.slot.follows_tables {
+                offset[DIGEST] = self.watch.digest().into();
+            }
             offsets.push(SourceOffset {
                 partition: self.partition.clone(),
-                offset: self
-                    .stored(self.watch.marked(position))
-                    .to_offset(&self.settings.slot.publication),
+                offset,
             });
         }
         Ok(Batch { records, offsets })
@@ -367,7 +378,6 @@ impl Task {
     async fn check_tables(&mut self) -> Result<Option<Position>> {
         let runtime = &self.runtime;
         let settings = &self.settings;
-        let connection = &mut self.connection;
         let Stage::Stream(stream, copy) = &mut self.stage else {
             return Ok(None);
         };
@@ -376,59 +386,63 @@ impl Task {
         }
 
         let position = stream.position();
-        let had_copies = self.watch.has_copies();
+        let before = (self.watch.has_copies(), self.watch.digest());
         let tables = self
             .watch
-            .check(runtime, connection, settings, position.commit)
+            .check(runtime, &mut self.connection, settings, position.commit)
             .await?;
 
         if !tables.is_empty() {
-            // Other sessions see a transaction a moment after the stream has sent it. A copy from
-            // before that moment would undo its changes.
-            watch::wait_for_writers(runtime, connection, settings, POLL_TIME).await?;
-
-            let place = Place {
-                lsn: position.commit,
-                micros: now_micros(runtime),
-                ..Place::default()
-            };
-            let snapshot =
-                Snapshot::begin(connection, settings, None, Some(&tables), place).await?;
-            *copy = Some(Box::new(TableCopy {
-                tables,
-                snapshot,
-                events: Events::new(settings, &self.run),
-            }));
+            let events = Events::new(settings, &self.run);
+            match TableCopy::begin(runtime, settings, &tables, position.commit, events).await {
+                Ok(begun) => *copy = Some(Box::new(begun)),
+                Err(error) => self
+                    .watch
+                    .on_given_up(&error.to_string(), runtime.clock.now()),
+            }
         }
-        Ok((had_copies || self.watch.has_copies()).then_some(position))
+
+        let has_changed = self.watch.has_copies() || before != (false, self.watch.digest());
+        Ok((settings.slot.follows_tables && has_changed).then_some(position))
     }
 
     async fn copy_rows(&mut self) -> Result<(Vec<Record>, Option<Position>)> {
+        self.check_tables().await?;
         let Stage::Stream(stream, ongoing) = &mut self.stage else {
             return Ok((Vec::new(), None));
         };
-        let Some(copy) = ongoing else {
+        let Some(mut copy) = ongoing.take() else {
             return Ok((Vec::new(), None));
         };
         stream.keep_alive().await?;
 
-        let TableCopy {
-            tables,
-            snapshot,
-            events,
-        } = &mut **copy;
-        snapshot.place.now = now_micros(&self.runtime);
-        let records = snapshot
-            .read(&mut self.connection, events, POLL_TIME)
-            .await?;
+        let records = match copy.read(&self.runtime, &mut self.connection).await {
+            Ok(records) => records,
+            Err(error) => {
+                self.watch
+                    .on_given_up(&error.to_string(), self.runtime.clock.now());
+                return Ok((Vec::new(), None));
+            }
+        };
 
+        let snapshot = &copy.snapshot;
         self.progress = Some(snapshot.tally.progress(snapshot.is_complete));
         if snapshot.is_complete {
-            self.watch.on_copied(tables);
-            *ongoing = None;
+            self.watch.on_copied();
+        } else {
+            *ongoing = Some(copy);
         }
         Ok((records, Some(stream.position())))
     }
+}
+
+/// A connection for queries, after the user's initial statements.
+async fn connect(runtime: &Runtime, settings: &Settings) -> Result<Connection> {
+    let mut connection = session::for_queries(runtime, settings).await?;
+    if let Some(sql) = &settings.initial_statements {
+        connection.query(sql).await?;
+    }
+    Ok(connection)
 }
 
 impl Source for Task {

@@ -34,6 +34,10 @@ pub struct Surveyed {
     pub is_listed: bool,
     /// Whether the publication has the table, if only through its schema or its partitioned table.
     pub is_published: bool,
+    /// Whether the publication has a list of columns or a filter for it, which only a person can restore.
+    pub is_restricted: bool,
+    /// Whether it was created before it became a partition, so that it may have brought rows along.
+    pub was_attached: bool,
     /// The tables of which it is a partition, at any depth.
     pub ancestors: Vec<u32>,
     /// Its partitions, at any depth.
@@ -87,10 +91,13 @@ impl Survey {
         connection: &mut Connection,
         settings: &Settings,
     ) -> Result<()> {
-        let has_schema = if connection.version >= 15 {
-            "n.oid IN (SELECT pnnspid FROM pg_publication_namespace WHERE pnpubid = p.oid)"
+        let (has_schema, is_restricted) = if connection.version >= 15 {
+            (
+                "n.oid IN (SELECT pnnspid FROM pg_publication_namespace WHERE pnpubid = p.oid)",
+                "prattrs IS NOT NULL OR prqual IS NOT NULL",
+            )
         } else {
-            "false"
+            ("false", "false")
         };
 
         // Postgres publishes no table with an oid below 16384, which are its own.
@@ -103,7 +110,8 @@ impl Survey {
                pg_has_role(relowner, 'USAGE') AND NOT pg_is_in_recovery() \
                  AND coalesce(pg_has_role(pubowner, 'USAGE'), true), \
                has_schema_privilege(n.oid, 'USAGE') AND has_any_column_privilege(c.oid, 'SELECT') \
-                 AND NOT row_security_active(c.oid) \
+                 AND NOT row_security_active(c.oid), {is_restricted}, \
+               pg_inherits.xmin::text <> (SELECT t.xmin::text FROM pg_type t WHERE t.oid = reltype) \
              FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace \
              LEFT JOIN pg_inherits ON inhrelid = c.oid AND relispartition \
              LEFT JOIN pg_publication p ON pubname = {} \
@@ -113,7 +121,7 @@ impl Survey {
         );
 
         let mut parents: BTreeMap<u32, u32> = BTreeMap::new();
-        for row in connection.rows::<11>(&sql).await? {
+        for row in connection.rows::<13>(&sql).await? {
             let [oid, schema, name, kind, parent, flags @ ..] = row;
             let [
                 is_listed,
@@ -122,6 +130,8 @@ impl Survey {
                 has_identity,
                 may_publish,
                 may_read,
+                is_restricted,
+                was_attached,
             ] = flags.map(|flag| flag == "t");
 
             let oid = number(&oid)?;
@@ -141,6 +151,8 @@ impl Survey {
                 is_partitioned: kind == "p",
                 is_listed,
                 is_published: is_listed || is_covered,
+                is_restricted,
+                was_attached,
                 ancestors: Vec::new(),
                 partitions: Vec::new(),
                 defect,
@@ -231,7 +243,7 @@ impl Survey {
 
     /// Whether a connector that follows its tables has `table` in its publication, or adds it.
     pub fn is_wanted(&self, table: &Surveyed) -> bool {
-        self.is_sender(table) && self.obstacle(table).is_none()
+        self.is_sender(table) && (table.is_restricted || self.obstacle(table).is_none())
     }
 
     /// Why `table` is not to be published, and what to do about it.

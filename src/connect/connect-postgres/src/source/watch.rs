@@ -13,14 +13,16 @@
 //!    migration would follow the copy, and replace its rows with rows of the old form.
 //! 4. The stream pauses during the copy, and goes on from where it was. So every change that the
 //!    copy has not seen comes after it.
+//! 5. A copy that fails, or is in the way of a migration, is given up and made again later.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_connect_api::Result;
 use milena_runtime::Runtime;
+use milena_types::Instant;
 
-use super::catalog::number;
+use super::form::{Form, digest, forms, oid_array};
 use super::pgoutput::{Lsn, parse_lsn};
 use super::position::{Phase, Position};
 use super::settings::Settings;
@@ -36,6 +38,10 @@ const WRITERS_PAUSE: Duration = Duration::from_millis(100);
 /// A table that is locked for longer is tried again at the next check. Autovacuum gives way after a
 /// second.
 const LOCK_TIMEOUT: &str = "SELECT set_config('lock_timeout', '2s', true)";
+/// The pause after a copy that was given up.
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
+/// A wait for open transactions is reported after this time.
+pub const WRITERS_PATIENCE: Duration = Duration::from_secs(30);
 const START_AFRESH: &str = "delete its topic, and reset the connector's offsets";
 
 #[derive(Default)]
@@ -48,6 +54,10 @@ pub struct Watch {
     ever_sent: BTreeSet<String>,
     /// The tables that wait for a copy, by oid. `None` until the table is published.
     copies: BTreeMap<u32, Option<Barrier>>,
+    /// The tables that are being copied.
+    copying: BTreeSet<u32>,
+    /// Why the last copy was given up, and when the next one may begin.
+    setback: Option<(String, Instant)>,
     /// `None` unless a table waits for a copy.
     mark: Option<Mark>,
     /// The warnings about what has happened, which the catalog no longer shows, by table.
@@ -67,21 +77,7 @@ struct Mark {
 struct Barrier {
     lsn: Lsn,
     writers: BTreeSet<String>,
-}
-
-/// What the records of a table look like.
-struct Form {
-    id: String,
-    /// By their numbers, which a migration keeps.
-    columns: BTreeMap<u32, Column>,
-}
-
-struct Column {
-    name: String,
-    data_type: String,
-    is_key: bool,
-    /// Whether adding the column gives the existing rows a value.
-    is_filled: bool,
+    set_at: Instant,
 }
 
 impl Watch {
@@ -113,11 +109,41 @@ impl Watch {
         }
     }
 
-    pub fn on_copied(&mut self, tables: &BTreeSet<u32>) {
-        self.copies.retain(|oid, _| !tables.contains(oid));
+    pub fn on_copied(&mut self) {
+        self.copying.clear();
+        self.setback = None;
         if self.copies.is_empty() {
             self.mark = None;
         }
+    }
+
+    pub fn on_given_up(&mut self, reason: &str, now: Instant) {
+        let mut names = Vec::new();
+        for oid in std::mem::take(&mut self.copying) {
+            self.copies.insert(oid, None);
+            let form = self.sent.as_ref().and_then(|sent| sent.get(&oid));
+            names.extend(form.map(|form| form.id.as_str()));
+        }
+
+        let warning = format!(
+            "The copy of {} will be made again: {reason}",
+            names.join(", ")
+        );
+        self.setback = Some((warning, now.after(RETRY_PAUSE)));
+    }
+
+    /// Stands for the forms of all tables at the last check.
+    pub fn digest(&self) -> Option<u32> {
+        self.sent.as_ref().map(digest)
+    }
+
+    /// Notes a migration while the task was not running. Nothing shows what it has changed.
+    pub fn on_missed_migration(&mut self) {
+        let warning = "A captured table was altered, renamed or dropped while the connector was not \
+                       running, so its topic may differ from it. To copy all rows again, reset the \
+                       connector's offsets";
+        self.incidents.insert(String::new(), warning.to_owned());
+        self.warnings.push(warning.to_owned());
     }
 
     /// Notes a table that was published without a snapshot.
@@ -148,10 +174,14 @@ impl Watch {
         if settings.slot.follows_tables {
             self.follow(connection, settings, &survey, &mut warnings)
                 .await?;
-            ready = self.ready(connection, &survey, streamed).await?;
+            let now = runtime.clock.now();
+            ready = self
+                .ready(connection, &survey, streamed, now, &mut warnings)
+                .await?;
         }
-        if self.copies.is_empty() {
+        if self.copies.is_empty() && self.copying.is_empty() {
             self.mark = None;
+            self.setback = None;
         } else if self.mark.is_none() {
             self.mark = Some(Mark {
                 micros: began,
@@ -159,6 +189,7 @@ impl Watch {
             });
         }
 
+        warnings.extend(self.setback.iter().map(|(warning, _)| warning.clone()));
         warnings.extend(troubles(&survey, settings));
         warnings.extend(self.incidents.values().cloned());
         self.warnings = warnings;
@@ -181,6 +212,8 @@ impl Watch {
                 let earlier = before.get(&oid);
                 let mut incident = None;
                 let mut needs_copy = false;
+                // Without a key, the rows of a copy replace no others.
+                let has_key = !form.key().is_empty();
 
                 if let Some(earlier) = earlier.filter(|earlier| earlier.id == *id) {
                     let altered = form.altered_since(earlier).join(", ");
@@ -189,12 +222,19 @@ impl Watch {
                             "The primary key of {id} has changed, so later events do not replace or \
                              delete the earlier rows. To copy the table afresh, {START_AFRESH}"
                         ));
-                    } else if copies_tables {
+                    } else if copies_tables && has_key {
                         needs_copy = !altered.is_empty();
                     } else if !altered.is_empty() {
                         incident = Some(format!(
-                            "A migration has changed these columns of {id} without events: \
-                             {altered}. To copy the rows again, reset the connector's offsets"
+                            "A migration has changed {id} without events: {altered}. To copy the \
+                             table afresh, {START_AFRESH}"
+                        ));
+                    }
+
+                    if form.lacks_partition_of(earlier) {
+                        incident = Some(format!(
+                            "A partition has left {id}, and its rows stay in the topic. To copy the \
+                             table afresh, {START_AFRESH}"
                         ));
                     }
                 } else {
@@ -209,6 +249,11 @@ impl Watch {
                         ));
                     } else if lacks_rows && !copies_tables {
                         self.on_published_late(id);
+                    } else if needs_copy && !has_key {
+                        incident = Some(format!(
+                            "{id} has no primary key, so its topic may have the rows twice that were \
+                             written while it was first copied. Give it a primary key"
+                        ));
                     }
                 }
 
@@ -236,8 +281,18 @@ impl Watch {
         warnings: &mut Vec<String>,
     ) -> Result<()> {
         self.copies.retain(|oid, _| {
-            let table = survey.tables.get(oid);
-            table.is_some_and(|table| survey.is_wanted(table))
+            let Some(table) = survey.tables.get(oid).filter(|table| survey.is_wanted(table)) else {
+                return false;
+            };
+            if !table.may_read {
+                let warning = format!(
+                    "{} needs a new copy, but the connector's user may not read all its rows. Allow \
+                     that, and reset the connector's offsets",
+                    table.id
+                );
+                self.incidents.insert(table.id.clone(), warning);
+            }
+            table.may_read
         });
 
         let is_marked = self.mark.is_some_and(|mark| mark.is_stored);
@@ -266,14 +321,24 @@ impl Watch {
         Ok(())
     }
 
-    /// The tables whose barriers have passed.
+    /// The tables whose barriers have passed. They count as being copied from now on.
     async fn ready(
         &mut self,
         connection: &mut Connection,
         survey: &Survey,
         streamed: Lsn,
+        now: Instant,
+        warnings: &mut Vec<String>,
     ) -> Result<BTreeSet<u32>> {
         let mut ready = BTreeSet::new();
+        let is_too_soon = self
+            .setback
+            .as_ref()
+            .is_some_and(|(_, retry_at)| now < *retry_at);
+        if is_too_soon || !self.copying.is_empty() {
+            return Ok(ready);
+        }
+
         for (&oid, barrier) in &mut self.copies {
             let table = &survey.tables[&oid];
             if !table.is_published {
@@ -285,89 +350,27 @@ impl Watch {
             if let Some(barrier) = barrier {
                 if streamed >= barrier.lsn && barrier.writers.is_disjoint(&writing) {
                     ready.insert(oid);
+                } else if now.since(barrier.set_at) > WRITERS_PATIENCE {
+                    warnings.push(format!(
+                        "{} is not copied yet, because that waits for earlier changes. End the \
+                         transactions that have been writing to it for long",
+                        table.id
+                    ));
                 }
             } else {
                 let [end] = connection.row(&format!("SELECT {LOG_END}")).await?;
                 *barrier = Some(Barrier {
                     lsn: parse_lsn(&end).ok_or_else(Failure::malformed)?,
                     writers: writing,
+                    set_at: now,
                 });
             }
         }
+
+        self.copies.retain(|oid, _| !ready.contains(oid));
+        self.copying.clone_from(&ready);
         Ok(ready)
     }
-}
-
-impl Form {
-    fn key(&self) -> Vec<(&str, &str)> {
-        let key = self.columns.values().filter(|column| column.is_key);
-        key.map(|column| (column.name.as_str(), column.data_type.as_str()))
-            .collect()
-    }
-
-    /// The columns for which the records that were written with `earlier` have no right value.
-    fn altered_since(&self, earlier: &Form) -> Vec<&str> {
-        let mut altered = Vec::new();
-        for (number, column) in &self.columns {
-            let is_altered = match earlier.columns.get(number) {
-                Some(old) => old.name != column.name || old.data_type != column.data_type,
-                None => column.is_filled,
-            };
-            if is_altered {
-                altered.push(column.name.as_str());
-            }
-        }
-        altered
-    }
-}
-
-/// The forms of the tables whose changes are sent.
-async fn forms(
-    connection: &mut Connection,
-    survey: &Survey,
-    settings: &Settings,
-) -> Result<BTreeMap<u32, Form>> {
-    let mut forms = BTreeMap::new();
-    for (oid, table) in survey.senders() {
-        if table.is_published && (!settings.slot.follows_tables || survey.is_wanted(table)) {
-            let form = Form {
-                id: table.id.clone(),
-                columns: BTreeMap::new(),
-            };
-            forms.insert(oid, form);
-        }
-    }
-
-    // The default of an added column may have been dropped again. The length of a varchar changes
-    // no value.
-    let had_default = if connection.version >= 11 {
-        "atthasmissing"
-    } else {
-        "attnotnull"
-    };
-    let sql = format!(
-        "SELECT attrelid, attnum, attname, \
-           concat(atttypid, ' ', CASE WHEN atttypid <> 'varchar'::regtype THEN atttypmod END), \
-           attnum = ANY (indkey), atthasdef OR attidentity <> '' OR {had_default} \
-         FROM pg_attribute LEFT JOIN pg_index ON indrelid = attrelid AND indisprimary \
-         WHERE attrelid = ANY ({}) AND attnum > 0 AND NOT attisdropped",
-        oid_array(forms.keys())
-    );
-    for [oid, attnum, name, data_type, is_key, is_filled] in connection.rows(&sql).await? {
-        let column = Column {
-            name,
-            data_type,
-            is_key: is_key == "t",
-            is_filled: is_filled == "t",
-        };
-        if let Some(form) = forms.get_mut(&number::<u32>(&oid)?) {
-            form.columns.insert(number(&attnum)?, column);
-        }
-    }
-
-    // These were dropped after the survey, or have nothing to copy.
-    forms.retain(|_, form| !form.columns.is_empty());
-    Ok(forms)
 }
 
 /// The warnings that follow from the catalog as it is.
@@ -442,27 +445,24 @@ async fn writers(connection: &mut Connection, tables: &[u32]) -> Result<BTreeSet
 }
 
 /// Waits for the transactions that are now writing to a published table, for at most `limit`.
+/// Returns whether they have ended.
 pub async fn wait_for_writers(
     runtime: &Runtime,
     connection: &mut Connection,
     settings: &Settings,
     limit: Duration,
-) -> Result<()> {
+) -> Result<bool> {
     let mut tables = Survey::read(connection, settings).await?.tables;
     tables.retain(|_, table| table.is_published);
     let tables = Vec::from_iter(tables.into_keys());
 
     let began = runtime.clock.now();
     let first = writers(connection, &tables).await?;
-    while runtime.clock.now().since(began) < limit
-        && !first.is_disjoint(&writers(connection, &tables).await?)
-    {
+    while !first.is_disjoint(&writers(connection, &tables).await?) {
+        if runtime.clock.now().since(began) >= limit {
+            return Ok(false);
+        }
         runtime.sleep(WRITERS_PAUSE).await;
     }
-    Ok(())
-}
-
-fn oid_array<'a>(oids: impl Iterator<Item = &'a u32>) -> String {
-    let oids: Vec<String> = oids.map(u32::to_string).collect();
-    format!("'{{{}}}'::oid[]", oids.join(","))
+    Ok(true)
 }

@@ -92,14 +92,11 @@ impl Database {
         set("producer.override.compression.type", "zstd");
 
         // The only record of a row that never changes must not expire.
-        for key in [
-            "partitions",
-            "replication.factor",
-            "retention.ms",
-            "retention.bytes",
-        ] {
+        for key in ["replication.factor", "retention.ms", "retention.bytes"] {
             set(&format!("topic.creation.default.{key}"), "-1");
         }
+        // A key has its schema, so a migration could send a row's delete to another partition.
+        set("topic.creation.default.partitions", "1");
 
         match login.vendor {
             Vendor::Postgres => {

@@ -1,0 +1,80 @@
+//! A snapshot of some tables, during which the stream pauses (`watch.rs` has the rules). It has a
+//! connection of its own, so dropping it frees its tables at once.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use milena_connect_api::{Error, Record, Result};
+use milena_runtime::Runtime;
+
+use super::events::{Events, Place};
+use super::pgoutput::Lsn;
+use super::settings::Settings;
+use super::snapshot::Snapshot;
+use super::{POLL_TIME, connect, now_micros, watch};
+use crate::connection::Connection;
+
+pub struct TableCopy {
+    connection: Connection,
+    /// The server's process for that connection.
+    process: String,
+    pub snapshot: Snapshot,
+    events: Events,
+}
+
+impl TableCopy {
+    /// Begins to copy `tables`, whose changes before `streamed` were delivered.
+    pub async fn begin(
+        runtime: &Runtime,
+        settings: &Arc<Settings>,
+        tables: &BTreeSet<u32>,
+        streamed: Lsn,
+        events: Events,
+    ) -> Result<TableCopy> {
+        let mut connection = connect(runtime, settings).await?;
+        let [process, _] = connection
+            .row("SELECT pg_backend_pid(), set_config('lock_timeout', '2s', false)")
+            .await?;
+
+        // Other sessions see a transaction a moment after the stream has sent it. A copy from before
+        // that moment would undo its changes.
+        watch::wait_for_writers(runtime, &mut connection, settings, POLL_TIME).await?;
+
+        let place = Place {
+            lsn: streamed,
+            micros: now_micros(runtime),
+            ..Place::default()
+        };
+        let snapshot =
+            Snapshot::begin(&mut connection, settings, None, Some(tables), place).await?;
+        Ok(TableCopy {
+            connection,
+            process,
+            snapshot,
+            events,
+        })
+    }
+
+    /// The next records. Fails if a statement waits for this copy, since all queries of its table then
+    /// wait behind it.
+    pub async fn read(
+        &mut self,
+        runtime: &Runtime,
+        catalog: &mut Connection,
+    ) -> Result<Vec<Record>> {
+        let sql = format!(
+            "SELECT FROM pg_locks WHERE NOT granted AND {} = ANY (pg_blocking_pids(pid))",
+            self.process
+        );
+        if !catalog.query(&sql).await?.is_empty() {
+            return Err(Error::Retriable(
+                "it has given way to a migration".to_owned(),
+            ));
+        }
+
+        self.snapshot.place.now = now_micros(runtime);
+        self.snapshot
+            .read(&mut self.connection, &self.events, POLL_TIME)
+            .await
+    }
+}
