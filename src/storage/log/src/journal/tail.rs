@@ -35,8 +35,6 @@ use crate::read::readers::Readers;
 const PIECE_BYTES: usize = 8 << 10;
 /// The most pieces for one read, or one attempt to send.
 const PIECES_AT_ONCE: usize = 64;
-/// A log reserves space for this many appends like its last one, so that its file has few fragments.
-const AHEAD_APPENDS: u64 = 64;
 
 static ZEROES: [u8; UNCACHED_BLOCK as usize] = [0; _];
 
@@ -137,14 +135,13 @@ impl Tail {
         })
     }
 
-    /// Reserves space for an append of `bytes` and for later ones. A log that has been busy for long
-    /// reserves further ahead.
+    /// Reserves space for an append of `bytes` and for later ones. A log reserves about as much as it has
+    /// got since it became busy: its file then has few fragments, and one large append hoards nothing.
     pub async fn make_room(&self, bytes: u64) -> io::Result<()> {
         let least = self.config.busy_bytes();
         let lacking = |state: &mut State| {
             let needed = state.end + bytes;
-            let ahead = (AHEAD_APPENDS * bytes).max(needed - state.began);
-            let to = needed + ahead.clamp(least, 256 * least);
+            let to = needed + (needed - state.began).clamp(least, 256 * least);
             let is_lacking = needed > state.reserved;
             is_lacking.then_some(state.reserved..to.next_multiple_of(UNCACHED_BLOCK))
         };

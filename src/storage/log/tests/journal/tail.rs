@@ -151,6 +151,18 @@ fn a_roll_and_a_close_leave_exactly_the_batches_on_the_disk() {
 }
 
 #[test]
+fn one_large_append_reserves_little_more_than_itself() {
+    const LARGE: u64 = 100_000;
+    let story = Story::new(ROOMY);
+    let mut log = padded_log(&story);
+    let before = story.disk.control.used();
+
+    append(&mut log, &"x".repeat(LARGE as usize));
+    assert!(log.has_tail());
+    assert!(story.disk.control.used() - before < 3 * LARGE);
+}
+
+#[test]
 fn a_disk_that_fills_up_has_room_for_what_was_acknowledged() {
     let story = Story::new(ROOMY);
     let mut log = padded_log(&story);
