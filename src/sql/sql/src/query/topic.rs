@@ -117,6 +117,20 @@ fn names_in(query: &Query) -> Vec<&Name> {
     names.into_iter().map(|(_, name)| name).collect()
 }
 
+/// Whether the select list or the filter of `query` has `->name`.
+fn has_field(query: &Query, name: &str) -> bool {
+    let is_wanted = |expr: &Expr| match &expr.kind {
+        ExprKind::Field { field, .. } => field.text.eq_ignore_ascii_case(name),
+        _ => false,
+    };
+    let selected = query.select.iter().filter_map(|item| match item {
+        SelectItem::Expr { expr, .. } => Some(expr),
+        _ => None,
+    });
+    let mut exprs = selected.chain(&query.filter);
+    exprs.any(|expr| !expr.find(&is_wanted).is_empty())
+}
+
 /// Whether a name is that of a column which a topic has besides the fields of its values.
 fn is_pseudo(name: &str) -> bool {
     PSEUDO_COLUMNS[..slot::OF_EVERY_ROW]
@@ -283,7 +297,8 @@ fn define(
     for (column, _) in &row {
         let is_same = |name: &str| name.eq_ignore_ascii_case(column);
         let is_hidden = fields.iter().chain(&payload).any(|(name, _)| is_same(name));
-        if is_hidden && names.iter().any(|name| is_same(&name.text)) {
+        // Whoever also writes `after->source` knows the difference.
+        if is_hidden && names.iter().any(|name| is_same(&name.text)) && !has_field(query, column) {
             hidden_columns.push(column.clone());
         }
     }
