@@ -8,7 +8,7 @@ use milena_types::{LeaderEpoch, Offset};
 
 use crate::batches;
 use crate::log::{Log, LogError, contained};
-use crate::rules::Rules;
+use crate::rules::{Entry, Rules};
 
 /// The task yields after so many bytes, so that it does not delay other tasks of its thread.
 const YIELD_BYTES: usize = 64 * 1024;
@@ -54,9 +54,16 @@ pub(crate) async fn load<R: Rules>(
 
         while !bytes.is_empty() {
             let before = bytes.len();
+            let (batch, entries) = match take_first(&mut bytes) {
+                Ok(first) => first,
+                Err(damage) => {
+                    history.report_damage(next).await;
+                    return Err(LogError::Unavailable(damage));
+                }
+            };
             next = contained(|| {
                 loaded
-                    .replay_first(rules, &mut bytes, start)
+                    .replay(rules, &batch, entries, start)
                     .map_err(LogError::Unavailable)
             })?;
             since_yield += before - bytes.len();
@@ -74,20 +81,26 @@ pub(crate) async fn load<R: Rules>(
     Ok(loaded)
 }
 
+/// Removes the first batch of `bytes`, and returns it with its entries.
+fn take_first(bytes: &mut bytes::Bytes) -> Result<(StoredBatch, Vec<(Offset, Entry)>), String> {
+    let batch = StoredBatch::split_first(bytes).map_err(|error| error.to_string())?;
+    let batch = batch.ok_or("a batch is incomplete")?;
+    let last = batch.last_offset();
+    let entries =
+        batches::read(&batch).map_err(|error| format!("the batch up to offset {last}: {error}"))?;
+    Ok((batch, entries))
+}
+
 impl<R: Rules> Loaded<R> {
-    /// Applies the first batch of `bytes` and removes it. Returns the offset after it.
-    fn replay_first(
+    /// Applies the `entries` of `batch`. Returns the offset after it.
+    fn replay(
         &mut self,
         rules: &R,
-        bytes: &mut bytes::Bytes,
+        batch: &StoredBatch,
+        entries: Vec<(Offset, Entry)>,
         start: Offset,
     ) -> Result<Offset, String> {
-        let batch = StoredBatch::split_first(bytes).map_err(|error| error.to_string())?;
-        let batch = batch.ok_or("a batch is incomplete")?;
         let last = batch.last_offset();
-        let entries = batches::read(&batch)
-            .map_err(|error| format!("the batch up to offset {last}: {error}"))?;
-
         for (offset, entry) in entries {
             if offset < start {
                 continue;
@@ -102,7 +115,7 @@ impl<R: Rules> Loaded<R> {
             }
         }
 
-        if let StoredBatch::V2(batch) = &batch
+        if let StoredBatch::V2(batch) = batch
             && last.next() == self.end
         {
             self.last_epoch = Some(batch.header.partition_leader_epoch);

@@ -48,6 +48,11 @@ pub trait History: Send + Sync {
     /// Some complete batches, starting with the one that contains `from` or the next one. Empty if
     /// there are none. Fails with a sentence.
     fn read(&self, from: Offset) -> BoxFuture<'_, Result<Bytes, String>>;
+
+    /// The batch at or after `offset` was damaged. Another replica may be able to take over.
+    fn report_damage(&self, _offset: Offset) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
 }
 
 /// Runs a `step` of the core. A broken invariant is an error, so the state is dropped before any

@@ -59,6 +59,7 @@ impl Log for PartitionLog {
                 .map_err(|code| log_error(code.into()))?;
 
             let history: Box<dyn History> = Box::new(Snapshot {
+                partition: self.partition.clone(),
                 view: readable.view,
                 read_bytes: self.read_bytes,
             });
@@ -104,6 +105,7 @@ fn log_error(refused: Refused) -> LogError {
 
 /// An immutable view of the log.
 struct Snapshot {
+    partition: Arc<Partition>,
     view: Arc<LogView>,
     read_bytes: usize,
 }
@@ -126,5 +128,9 @@ impl History for Snapshot {
             let slice = slice.map_err(|error| error.to_string())?;
             slice.bytes().await.map_err(|error| error.to_string())
         })
+    }
+
+    fn report_damage(&self, offset: Offset) -> BoxFuture<'_, ()> {
+        Box::pin(self.partition.find_damage_from(offset))
     }
 }

@@ -1,5 +1,5 @@
 //! Reads all segments again and again at a limited rate, to find corrupted records while other
-//! replicas still have them. It locks a partition's writer only to apply its findings.
+//! replicas still have them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,8 +7,6 @@ use std::time::Duration;
 use milena_config::ScrubberConfig;
 use milena_log::clean::{TaskContext, Throttle};
 use milena_log::scrub::{Next, Rounds, Target};
-use milena_log::{LogError, is_no_space};
-use milena_probe::sometimes;
 use milena_runtime::{Lane, Runtime};
 use milena_types::DirectoryId;
 
@@ -108,59 +106,15 @@ impl Scrubber {
     }
 
     async fn scrub(&self, partition: &Partition, target: Target) {
-        if partition.directory().has_failed() {
-            return;
-        }
-
-        let begun = partition
-            .writer
-            .lock()
-            .await
-            .as_ref()
-            .and_then(|log| log.begin_scrub(target.base));
-        let Some(scrub) = begun else { return };
-
         let is_stopped = || !self.is_running() || partition.directory().has_failed();
         let context = TaskContext {
             runtime: &self.runtime,
             throttle: &self.throttle,
             is_stopped: &is_stopped,
         };
-
-        let scrubbed = match scrub.run(&context).await {
-            Ok(Some(scrubbed)) => scrubbed,
-            Ok(None) => return,
-            // as for a fetch, a failed read does not take the log directory out of service
-            Err(error) => {
-                sometimes!("a segment could not be scrubbed");
-                tracing::warn!(
-                    partition = %partition.name,
-                    segment = %target.base,
-                    %error,
-                    "not scrubbed"
-                );
-                return;
-            }
-        };
-        if scrubbed.damage.is_empty() && !scrubbed.has_wrong_index() {
+        if !partition.scrub(target.base, &context).await {
             return;
         }
-
-        let mut writer = partition.writer.lock().await;
-        if let Some(log) = writer.as_mut() {
-            match log.repair_indexes(&scrubbed).await {
-                Ok(()) => {}
-                Err(LogError::Io { error, .. }) if is_no_space(&error) => {
-                    tracing::warn!(partition = %partition.name, "no space for a new index");
-                }
-                Err(error) => partition.directory().fail(&error.to_string()),
-            }
-
-            let found = log.apply_scrub(scrubbed);
-            sometimes!("scrubbing found damage before any reader", found > 0);
-            partition.state.with(|state| state.show(log)).await;
-        }
-        drop(writer);
 
         // If the damage is reported, another replica may take over.
         let snapshot = self.metadata.snapshot().await;

@@ -22,6 +22,7 @@ pub(crate) mod producer_memory;
 pub(crate) mod read;
 pub(crate) mod refused;
 pub(crate) mod report_queue;
+mod scrubbing;
 pub(crate) mod settings;
 mod tail;
 pub(crate) mod tiering;
