@@ -1,18 +1,22 @@
 """One sick node never stops a healthy majority, and one sick disk no other disk."""
 
+import contextlib
 import json
 import os
 import shutil
 import signal
+import subprocess
 import time
 from typing import Any
+from urllib.error import HTTPError
+from urllib.request import urlopen
 
 import pytest
-from confluent_kafka import Producer
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from harness import programs
 from harness.cluster import Cluster
 from harness.lab import Lab, Settings, run
-from harness.waiting import until
+from harness.waiting import until, until_equal
 from proofs.sick_node.faults import Disk, slow_syncs
 from proofs.sick_node.trial import TOPIC, Nodes, Traffic
 
@@ -185,3 +189,48 @@ def test_a_broker_starts_under_a_slow_controller(lab: Lab) -> None:
     with slow_syncs(cluster.nodes[1], 0.9):
         cluster.nodes[2].start()
         cluster.nodes[2].until_printed("milena: listening on")
+
+
+def test_a_leader_that_is_cut_off_with_lone_records_is_not_rolled(lab: Lab) -> None:
+    nodes = Nodes(lab, NO_LAG_LIMIT)
+    cluster = nodes.cluster
+    traffic = Traffic(cluster, {"enable.idempotence": False, "acks": 1})
+
+    with nodes.sick(1, "unreachable"):
+        cluster.nodes[1].until_printed("a stop loses them")
+        roll = subprocess.run([programs.milena(), "cluster", "roll", "--dry-run", "-b", cluster.bootstrap], capture_output=True, text=True, check=False)
+        assert "broker 1 is cut off" in roll.stderr
+        with pytest.raises(HTTPError) as refusal:
+            urlopen(f"http://{nodes.metrics[1]}/safe-to-stop")
+        assert b"no follower gets the records" in refusal.value.read()
+    traffic.check()
+
+
+def test_a_coordinator_with_a_damaged_log_is_replaced(lab: Lab) -> None:
+    cluster = Cluster(lab, 3, settings={"offsets.topic.num.partitions": 1, "milena.log.scrub.interval.ms": -1})
+    cluster.milena("topic", "create", "t")
+    settings: dict[str, Any] = {"bootstrap.servers": cluster.bootstrap, "group.id": "billing", "log_level": 0}
+    group = Consumer(settings)
+    for offset in range(1, 21):
+        group.commit(offsets=[TopicPartition("t", 0, offset, f"note-{offset:03}")], asynchronous=False)
+    group.close()
+
+    # After a clean stop, nothing reads the log again until its broker leads.
+    first, second, _ = partitions(cluster, "__consumer_offsets")[0]["replicas"]
+    cluster.nodes[second].kill(signal.SIGTERM)
+    (segment,) = (lab.folder / f"node{second}" / "__consumer_offsets-0").glob("*.log")
+    segment.write_bytes(segment.read_bytes().replace(b"note-005", b"nota-005"))
+    cluster.nodes[second].start()
+    until("all are in sync", lambda: len(partitions(cluster, "__consumer_offsets")[0]["isr"]) == 3)
+
+    cluster.nodes[first].kill(signal.SIGTERM)
+    cluster.nodes[first].start()
+    cluster.nodes[second].until_printed("is created again from the other replicas")
+
+    def committed() -> int | None:
+        # The call fails if the coordinator moves meanwhile.
+        with contextlib.suppress(KafkaException), contextlib.closing(Consumer(settings)) as reader:
+            return int(reader.committed([TopicPartition("t", 0)], 5)[0].offset)
+        return None
+
+    until_equal("the group has its offset", committed, 20)

@@ -30,6 +30,7 @@ class Nodes:
     def __init__(self, lab: Lab, settings: Settings, kind: type[Cluster] = Cluster) -> None:
         self.disks = {node: Disk(lab, f"disk{node}") for node in IDS}
         self.ports = {node: free_port() for node in IDS}
+        self.metrics = {node: f"127.0.0.1:{free_port()}" for node in IDS}
         self.links = {(source, target): Link(lab, f"127.0.{source}.{target}", self.ports[target]) for source in IDS for target in IDS}
         self.names = {node: Names(lab, f"node{node}", {f"node{other}.test": self.links[node, other].address for other in IDS}) for node in IDS}
 
@@ -92,6 +93,7 @@ class Nodes:
             "listeners": f"{clients},BROKERS://127.0.0.1:{port},CONTROLLER://{cluster.addresses[f'controller{node}']}",
             "advertised.listeners": f"{clients},BROKERS://node{node}.test:{port}",
             "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT",
+            "http.listeners": f"metrics://{self.metrics[node]}",
             "inter.broker.listener.name": "BROKERS",
             "controller.listener.names": "CONTROLLER",
         }

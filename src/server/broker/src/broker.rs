@@ -481,19 +481,27 @@ impl Broker {
         self.purgatory.expire_fetches().await;
     }
 
-    /// Stops the broker after a controlled shutdown, and syncs everything. The listeners must have
+    /// The controlled shutdown: waits for a while until other brokers lead its partitions.
+    pub async fn hand_over(&self) {
+        if self.config.server.controlled_shutdown {
+            self.lifecycle
+                .shut_down(self.config.shutdown_patience)
+                .await;
+        }
+    }
+
+    /// Whether it stays a leader although it is sick, because no follower gets its records.
+    pub fn keeps_lone_records(&self) -> bool {
+        self.sickness.keeps_lone_records()
+    }
+
+    /// Stops the broker after [`Broker::hand_over`], and syncs everything. The listeners must have
     /// stopped already. Fails with what could not be synced.
     /// `close_metadata_log` is awaited after the logs of the partitions are closed.
     pub async fn stop(
         self: Arc<Broker>,
         close_metadata_log: impl Future<Output = Result<(), String>>,
     ) -> Result<(), String> {
-        if self.config.server.controlled_shutdown {
-            self.lifecycle
-                .shut_down(self.config.shutdown_patience)
-                .await;
-        }
-
         let all_open = self.metadata.until_all_open();
         let waited = self.runtime.timeout(STOP_OPENING_WAIT, all_open).await;
         sometimes!(

@@ -387,7 +387,14 @@ impl Node {
                 .map_err(|error| error.to_string())
         };
         let stopped = match self.broker {
-            Some(broker) => broker.stop(close_metalog).await,
+            Some(broker) => {
+                // Without its metadata log, a node would only keep its vote from the quorum meanwhile.
+                select! {
+                    () = broker.hand_over() => {}
+                    _ = self.metalog.failed() => {}
+                }
+                broker.stop(close_metalog).await
+            }
             None => close_metalog.await,
         };
         Server::stop_all(self.controllers).await;

@@ -5,11 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_client::{Client, Cluster};
+use milena_metadata::Sickness;
 use milena_placement_rules::{PartitionState, StopVerdict, Voter, check_stop};
 use milena_runtime::Shared;
 use milena_types::{NodeId, TopicName};
 
 use super::node::Node;
+use crate::brokers::conditions;
 use crate::error::Error;
 use crate::moves::{self, all_partitions};
 use crate::quorum;
@@ -22,6 +24,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(3);
 pub async fn verdicts(client: &Client, nodes: &[Node]) -> Result<Vec<StopVerdict>, Error> {
     let (_, quorum) = quorum::describe(client).await?;
     let cluster = client.list_topics().await?;
+    check_no_leader_is_cut_off(client, &cluster).await?;
 
     let survey = Survey {
         voters: Voter::all_of(&quorum),
@@ -30,6 +33,25 @@ pub async fn verdicts(client: &Client, nodes: &[Node]) -> Result<Vec<StopVerdict
         cluster,
     };
     nodes.iter().map(|node| survey.verdict(node.id)).collect()
+}
+
+/// Such a leader stays because only it has some acknowledged records, whatever its ISR says.
+async fn check_no_leader_is_cut_off(client: &Client, cluster: &Cluster) -> Result<(), Error> {
+    for condition in conditions(client).await? {
+        let id = NodeId(condition.broker);
+        let mut partitions = cluster
+            .topics
+            .values()
+            .flat_map(|topic| topic.partitions.values());
+        if condition.sickness == Some(Sickness::Unreachable)
+            && partitions.any(|partition| partition.leader == id && partition.replicas.len() > 1)
+        {
+            return Err(Error::NotReady(format!(
+                "broker {id} is cut off from others and still leads, so its stop may lose records"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// One look at the cluster.

@@ -8,7 +8,7 @@ use milena_machine::exponential_backoff;
 use milena_probe::sometimes;
 use milena_types::{Instant, NodeId};
 
-use super::diagnosis::{Report, Reports, diagnose, is_link_broken};
+use super::diagnosis::{LIGHT_LOAD, Report, Reports, diagnose, is_link_broken};
 use super::messages::{Handover, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict};
 use super::restarts::{Comeback, Restarts};
 use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS};
@@ -128,7 +128,13 @@ impl Sidelines {
             Some(over) => over.relapses.saturating_add(1),
         };
 
-        let returns_at = now.after(exponential_backoff(PROBATION_MIN, PROBATION_MAX, relapses));
+        // Its load, such as the copies of a move, may be all that has made a disk slow.
+        let disks = &self.reports[&sidelined.broker].symptoms.disks;
+        let is_loaded = disks.iter().any(|disk| disk.load > LIGHT_LOAD);
+        let returns_at = now.after(match (sidelined.sickness, relapses) {
+            (Sickness::Slow, 0) if is_loaded => OVER_AFTER,
+            _ => exponential_backoff(PROBATION_MIN, PROBATION_MAX, relapses),
+        });
         self.cases.insert(
             key,
             Case {

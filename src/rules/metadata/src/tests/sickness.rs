@@ -215,6 +215,18 @@ fn the_last_broken_link_of_a_sidelined_broker_does_not_sideline_its_other_end() 
 }
 
 #[test]
+fn a_disk_that_was_slow_under_load_has_no_probation_the_first_time() {
+    let mut world = World::of_three();
+    for is_first in [true, false] {
+        world.live(1, [Loaded(2, &Well), Loaded(2, &Well), Loaded(2, &SLOW)]);
+        assert_eq!(world.leader_and_isr(), (1, vec![1, 2]));
+
+        world.live(4, [Well; 3]);
+        assert_eq!(world.set_isr("t", &[1, 2, 3]) == 0, is_first);
+    }
+}
+
+#[test]
 fn a_replica_returns_after_a_probation_that_doubles_with_each_relapse() {
     let mut world = World::of_three();
     for probation in [10, 20, 40] {
@@ -347,6 +359,24 @@ fn a_leader_is_replaced_only_after_it_has_agreed() {
     assert_eq!(world.report(1, &ready).handovers, asked);
     assert_eq!(world.leader_and_isr(), (2, vec![2, 3]));
     assert_eq!(world.report(1, &ready).deposed, [asked[0].claim]);
+}
+
+#[test]
+fn the_preferred_leader_does_not_return_while_the_present_one_is_cut_off() {
+    let mut world = World::of_three();
+    world.live(1, [Full, Well, Well]);
+    world.live(15, [Well; 3]);
+    assert_eq!(world.set_isr("t", &[1, 2, 3]), 0);
+
+    // Broker 2 does not agree to its handover.
+    for _ in 0..BALANCE.as_secs() {
+        world.live(1, [CannotReach(&[2]), Paused, CannotReach(&[2])]);
+        world.report(2, &symptoms(2, Well));
+    }
+    assert_eq!(world.leader_and_isr().0, 2);
+
+    world.live(BALANCE.as_secs() + 15, [Well; 3]);
+    assert_eq!(world.leader_and_isr().0, 1);
 }
 
 #[test]

@@ -37,8 +37,8 @@ const METADATA_DELAY_MAX: Duration = Duration::from_secs(1);
 const OUTDATED_ANSWERS_MAX: u32 = 3;
 
 const READMITTED: &str = "is no longer sidelined";
-const KEEPS_LEADING: &str =
-    "it keeps leading where no follower gets the records that it has taken with acks=1 or acks=0";
+const KEEPS_LEADING: &str = "it keeps leading where no follower gets the records that it has \
+                             taken with acks=1 or acks=0, and a stop loses them";
 
 const SIDELINED: Metric = Metric::gauge(
     "milena_broker_sidelined",
@@ -187,9 +187,13 @@ impl SicknessWatch {
             }
         }
 
-        let now = self.runtime.clock.now();
-        self.handovers.follow(&verdict, &snapshot, now);
-        self.record(&own, self.handovers.is_any_stuck(now));
+        self.handovers
+            .follow(&verdict, &snapshot, self.runtime.clock.now());
+        self.record(&own);
+    }
+
+    pub(crate) fn keeps_lone_records(&self) -> bool {
+        self.handovers.is_any_stuck(self.runtime.clock.now())
     }
 
     /// Whether the client that asks for leaders or coordinators must ask another broker.
@@ -283,7 +287,7 @@ impl SicknessWatch {
     }
 
     /// Tells the log and `milena doctor` what is sidelined of this broker now, if that has changed.
-    fn record(&self, own: &[Sidelined], keeps_leading: bool) {
+    fn record(&self, own: &[Sidelined]) {
         let mut reasons = Vec::new();
         for sidelined in own {
             let mut directories = self.disks.iter().map(|watch| &watch.directory);
@@ -294,7 +298,7 @@ impl SicknessWatch {
         reasons.dedup();
 
         let cause = format!("is sidelined because {}", reasons.join(", and "));
-        let (kind, what) = match (own, keeps_leading) {
+        let (kind, what) = match (own, self.keeps_lone_records()) {
             ([], _) => (EventKind::Readmitted, READMITTED.to_owned()),
             (_, false) => (EventKind::Sidelined, cause),
             (_, true) => (EventKind::Sidelined, format!("{cause}; {KEEPS_LEADING}")),

@@ -37,6 +37,10 @@ pub(super) async fn verdict(
         return Ok(check_stop(node, [], &voters));
     };
 
+    if broker.keeps_lone_records() {
+        return Err("no follower gets the records that this leader has acknowledged".to_owned());
+    }
+
     // Old metadata may show replicas in sync that have dropped out since.
     let committed = Offset(quorum.high_watermark);
     let caught_up = broker.until(|snapshot| snapshot.image.next_offset() >= committed);

@@ -9,7 +9,7 @@ use super::elect_leaders::elect;
 use super::partition_change::Election;
 use crate::decide::Decision;
 use crate::image::Image;
-use crate::sickness::Sidelines;
+use crate::sickness::{Sidelines, is_cut_off};
 
 /// The maximum number of elections in one decision. The remaining ones follow immediately.
 pub(crate) const ELECTIONS_MAX: usize = 1_000;
@@ -21,6 +21,14 @@ pub(crate) fn balance_leaders(image: &Image, sidelines: &Sidelines) -> Decision 
         for (index, partition) in &topic.partitions {
             let preferred = partition.replicas.first().copied();
             if partition.leader.is_none() || partition.leader == preferred {
+                continue;
+            }
+
+            // Its followers may lack many acknowledged records, and only a handover waits for those.
+            if partition
+                .leader
+                .is_some_and(|leader| is_cut_off(sidelines.current(), leader))
+            {
                 continue;
             }
 
