@@ -7,6 +7,7 @@ use std::time::Duration;
 use milena_metadata::{Image, Partition};
 use milena_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use milena_types::{NodeId, TopicPartition};
+use milena_world::Node;
 
 use super::backlogs::{self, judge_backlogs};
 use super::hindrances::Hindrances;
@@ -187,6 +188,7 @@ pub(super) fn watch_outages(context: &RunContext) {
             watch.note_changes(&before, &now);
             watch.note_state(&now);
             watch.note_delayed_logs();
+            watch.note_draining();
             watch.report_lone_leaders(&before, &now);
             before = now;
 
@@ -258,6 +260,18 @@ impl Watch {
                 failover
             };
             context.disrupt(Scope::All, span);
+        }
+    }
+
+    /// A stop waits a while for a client that reads no replies, and nobody takes over from the only broker.
+    fn note_draining(&self) {
+        let cluster = &self.context.cluster;
+        let is_frozen = |machine: &Node| machine.is_up() && machine.is_silent();
+        if cluster.plan().nodes == 1
+            && cluster.members().any(|member| member.is_stopping())
+            && cluster.world.nodes().iter().any(is_frozen)
+        {
+            self.context.disrupt(Scope::All, INTERVAL);
         }
     }
 

@@ -52,6 +52,8 @@ const REPAIR_TIMEOUT: Duration = Duration::from_secs(45);
 /// A leader of the quorum that was removed looks for its successor after at most this time. Its
 /// broker may be fenced meanwhile.
 const RESIGNED: Duration = Duration::from_secs(2);
+/// Time for a node to stop and to serve again.
+const RESTART_TIME: Duration = Duration::from_secs(5);
 /// How long the nodes are down at the last restart.
 const LAST_DOWN: Duration = Duration::from_millis(50);
 /// For a run beyond the promises: how long it waits for nodes that need not serve, and for each
@@ -219,6 +221,15 @@ async fn demand_records(
 async fn require_progress_without(context: &RunContext, plan: &Plan) -> Result<(), String> {
     let cluster = &context.cluster;
     let away = cluster.away();
+
+    // A node that is still stopping may yet crash, and then rightly wait for the one that is away.
+    let is_any_stopping = || cluster.nodes().any(|member| member.is_stopping());
+    if !away.is_empty() && is_any_stopping() {
+        let deadline = cluster.world.now() + RESTART_TIME;
+        while (is_any_stopping() || !cluster.serves()) && cluster.world.now() < deadline {
+            cluster.world.sleep(POLL_INTERVAL).await;
+        }
+    }
 
     // if a disk of another node failed too, records may be on the missing node only
     let excuses = cluster.excuses.now();
