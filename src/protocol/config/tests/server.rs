@@ -81,7 +81,10 @@ fn a_super_user_that_names_nobody_gets_a_warning() {
     for (users, advice) in [
         ("User:admin, User:ann", Some("semicolons")),
         ("User:ann;user:admin", Some("as `User`")),
-        ("User:CN=a,OU=b;User:ann", None),
+        ("User:admin User:ann", Some("semicolons")),
+        ("\"User:admin\"", Some("quotes")),
+        ("User: admin", Some("space")),
+        ("User:CN=Ann Lee,OU=b;User:ann", None),
     ] {
         let (_, warnings) = load(&format!(
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\

@@ -94,7 +94,8 @@ fn missing_voters(quorum: &Quorum) -> Option<Finding> {
             count(voters.len(), "controller"),
             numbered("controller", silent)
         );
-        let advice = "start it before another one fails; see `milena cluster status`";
+        let advice =
+            "start it, or check its disk, before another one fails; see `milena cluster status`";
         Finding::warning("controller-missing", what, advice)
     })
 }

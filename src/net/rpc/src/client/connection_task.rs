@@ -396,7 +396,7 @@ impl ConnectionTask<'_> {
         let uses_sasl = self.config.security.protocol().uses_sasl();
         let reason = if is_first && !uses_sasl {
             "closed by the server at the first request; \
-             if this port requires SASL, set security.protocol"
+             if this port requires SASL, set security.protocol, or else try another broker"
         } else {
             "closed by the server"
         };

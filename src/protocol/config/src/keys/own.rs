@@ -354,8 +354,8 @@ key("milena.registry.compatibility.level",
     )
     .supported(
         "How long a disk must hang or be far slower than its peers, or a broker be unreachable, \
-         before its replicas hand over leadership and leave the ISR, in milliseconds, at least \
-         2000. With -1 this broker reports none of that, nor a full disk.",
+         before its replicas hand over leadership and leave the ISR, in milliseconds. From 0 to \
+         2000 it is 2000. With -1 this broker reports none of that, nor a full disk.",
     ),
     key("milena.sql.config", Kind::Text, Null, Any).supported(
         "The properties file of the SQL server that http.listeners starts, with the keys of \

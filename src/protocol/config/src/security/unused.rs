@@ -58,10 +58,14 @@ pub(super) fn check(
 /// What to do about a super user that no login is likely to match. A name may have commas.
 fn mistake_in(principal: &str) -> Option<&'static str> {
     let has_type = |text: &str| text.trim().to_ascii_lowercase().starts_with("user:");
-    if principal.split(',').skip(1).any(has_type) {
+    if principal.split([',', ' ']).skip(1).any(has_type) {
         Some("separate several with semicolons")
     } else if has_type(principal) && !principal.starts_with("User:") {
         Some("write its type as `User`")
+    } else if principal.starts_with(['"', '\'']) {
+        Some("remove the quotes")
+    } else if principal.starts_with("User: ") {
+        Some("remove the space after the colon")
     } else {
         None
     }
