@@ -8,7 +8,7 @@ use milena_machine::exponential_backoff;
 use milena_probe::sometimes;
 use milena_types::{Instant, NodeId};
 
-use super::diagnosis::{LIGHT_LOAD, Report, Reports, diagnose, is_link_broken};
+use super::diagnosis::{Report, Reports, diagnose, is_link_broken};
 use super::messages::{Handover, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict};
 use super::restarts::{Comeback, Restarts};
 use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS};
@@ -86,7 +86,7 @@ impl Sidelines {
         }
 
         for case in self.cases.values_mut() {
-            // A recovering replica leaves its ISRs, and this one may never have failed in them.
+            // A recovering replica is kept out of ISRs, and this one may never have failed in them.
             let is_of_links = case.sidelined.sickness == Sickness::Unreachable;
             if now.since(case.last_sick) > OVER_AFTER && !is_of_links {
                 case.sidelined.sickness = Sickness::Recovering;
@@ -128,13 +128,7 @@ impl Sidelines {
             Some(over) => over.relapses.saturating_add(1),
         };
 
-        // Its load, such as the copies of a move, may be all that has made a disk slow.
-        let disks = &self.reports[&sidelined.broker].symptoms.disks;
-        let is_loaded = disks.iter().any(|disk| disk.load > LIGHT_LOAD);
-        let returns_at = now.after(match (sidelined.sickness, relapses) {
-            (Sickness::Slow, 0) if is_loaded => OVER_AFTER,
-            _ => exponential_backoff(PROBATION_MIN, PROBATION_MAX, relapses),
-        });
+        let returns_at = now.after(exponential_backoff(PROBATION_MIN, PROBATION_MAX, relapses));
         self.cases.insert(
             key,
             Case {

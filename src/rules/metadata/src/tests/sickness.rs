@@ -215,15 +215,24 @@ fn the_last_broken_link_of_a_sidelined_broker_does_not_sideline_its_other_end() 
 }
 
 #[test]
-fn a_disk_that_was_slow_under_load_has_no_probation_the_first_time() {
+fn a_move_ends_during_the_probation_of_its_target() {
     let mut world = World::of_three();
-    for is_first in [true, false] {
-        world.live(1, [Loaded(2, &Well), Loaded(2, &Well), Loaded(2, &SLOW)]);
-        assert_eq!(world.leader_and_isr(), (1, vec![1, 2]));
+    world.start(4);
+    assert_eq!(world.reassign("t", 0, Some(&[1, 2, 4]), true).0, 0);
 
-        world.live(4, [Well; 3]);
-        assert_eq!(world.set_isr("t", &[1, 2, 3]) == 0, is_first);
-    }
+    let live = |world: &mut World, seconds: u64, health: Health| {
+        for _ in 0..seconds {
+            world.live(1, [Well; 3]);
+            world.report(4, &symptoms(4, health));
+        }
+    };
+
+    live(&mut world, 2, SLOW);
+    assert_ne!(world.set_isr("t", &[1, 2, 3, 4]), 0);
+    live(&mut world, 5, Well);
+    assert_eq!(world.set_isr("t", &[1, 2, 3, 4]), 0);
+    live(&mut world, 2, Well);
+    assert_eq!(world.leader_and_isr(), (1, vec![1, 2, 4]));
 }
 
 #[test]
