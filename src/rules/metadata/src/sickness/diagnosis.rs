@@ -17,7 +17,7 @@ use super::messages::{DiskSymptoms, Sickness, Sidelined, Symptoms};
 const DELAY_FACTOR: u64 = 8;
 const WAIT_FACTOR: u64 = 4;
 /// So many bytes per second keep no sound disk busy.
-const LIGHT_LOAD: u64 = 256 << 10;
+pub(super) const LIGHT_LOAD: u64 = 256 << 10;
 /// After so long without any progress, a disk needs no peer with a like load to count as slow.
 const UNMATCHED_MS: u64 = 6_000;
 /// A call that has not ended after this time is more than slow.

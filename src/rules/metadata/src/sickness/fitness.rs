@@ -60,22 +60,14 @@ pub(crate) fn is_cut_off(all: &[Sidelined], broker: NodeId) -> bool {
         .any(|case| case.broker == broker.get() && case.sickness == Sickness::Unreachable)
 }
 
-/// Whether `broker` has shown a symptom in the last seconds.
-pub(crate) fn is_ailing(all: &[Sidelined], broker: NodeId) -> bool {
-    all.iter()
-        .any(|case| case.broker == broker.get() && case.sickness != Sickness::Recovering)
-}
-
 /// Whether the replica on `broker` stays out of an ISR that has enough members. A weak one may join
-/// to take the place of one that is stopped or cut off, or as the second member. One that a move
-/// adds has no probation, since its own copy may be what has slowed its disk down.
+/// to take the place of one that is stopped or cut off, or as the second member.
 pub fn is_kept_out(all: &[Sidelined], partition: &Partition, broker: NodeId) -> bool {
     let own = fitness(all, partition, broker);
     let is_worse = |&member: &NodeId| {
         fitness(all, partition, member) < own || (own == Fitness::Weak && is_cut_off(all, member))
     };
     own != Fitness::Healthy
-        && (is_ailing(all, broker) || !partition.adding.contains(&broker))
         && partition.isr.len() >= own.others_needed()
         && !partition.isr.iter().any(is_worse)
 }

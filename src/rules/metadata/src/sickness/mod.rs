@@ -22,7 +22,7 @@ mod restarts;
 mod sidelines;
 
 pub use fitness::is_kept_out;
-pub(crate) use fitness::{Fitness, fitness, is_ailing, is_cut_off};
+pub(crate) use fitness::{Fitness, fitness, is_cut_off};
 pub use messages::{
     BrokerCondition, DiskSymptoms, Handover, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict,
 };

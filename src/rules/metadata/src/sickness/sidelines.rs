@@ -8,7 +8,7 @@ use milena_machine::exponential_backoff;
 use milena_probe::sometimes;
 use milena_types::{Instant, NodeId};
 
-use super::diagnosis::{Report, Reports, diagnose, is_link_broken};
+use super::diagnosis::{LIGHT_LOAD, Report, Reports, diagnose, is_link_broken};
 use super::messages::{Handover, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict};
 use super::restarts::{Comeback, Restarts};
 use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS};
@@ -19,6 +19,8 @@ const PROBATION_MIN: Duration = Duration::from_secs(10);
 const PROBATION_MAX: Duration = Duration::from_secs(300);
 /// After so long without its symptom, a sickness is over. Heartbeats can be two seconds apart.
 const OVER_AFTER: Duration = Duration::from_secs(3);
+/// A disk may still be slow for so long after the last copy of a move.
+const AFTER_COPYING: Duration = Duration::from_secs(20);
 /// How often the partitions are searched for sidelined replicas that can leave by now.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -31,6 +33,8 @@ pub(crate) struct Sidelines {
     cases: BTreeMap<(i32, Option<[u8; 16]>), Case>,
     /// The cases that were not over at the last report.
     current: Vec<Sidelined>,
+    /// Until when each broker counts as busy with copies.
+    busy_until: BTreeMap<i32, Instant>,
     review_at: Instant,
     /// The handovers that the last review has asked for, each with the number of its request.
     requests: BTreeMap<(NodeId, LeaderClaim), u64>,
@@ -82,11 +86,15 @@ impl Sidelines {
         self.cases
             .retain(|_, case| now < case.returns_at.after(PROBATION_MAX));
         for sidelined in diagnose(&self.reports, now) {
-            self.note_sick(sidelined, now);
+            if sidelined.sickness != Sickness::Slow
+                || !self.is_busy_copying(image, sidelined.broker, now)
+            {
+                self.note_sick(sidelined, now);
+            }
         }
 
         for case in self.cases.values_mut() {
-            // A recovering replica is kept out of ISRs, and this one may never have failed in them.
+            // A recovering replica leaves its ISRs, and this one may never have failed in them.
             let is_of_links = case.sidelined.sickness == Sickness::Unreachable;
             if now.since(case.last_sick) > OVER_AFTER && !is_of_links {
                 case.sidelined.sickness = Sickness::Recovering;
@@ -118,6 +126,21 @@ impl Sidelines {
 
         self.current = current;
         added
+    }
+
+    /// Whether the copies of moves may be what slows the disks of `broker` down.
+    fn is_busy_copying(&mut self, image: &Image, broker: i32, now: Instant) -> bool {
+        let disks = &self.reports[&broker].symptoms.disks;
+        let is_loaded = disks.iter().any(|disk| disk.load > LIGHT_LOAD);
+        let moving = image.reassigning.keys();
+        let mut moving =
+            moving.filter_map(|(name, index)| image.topic(name.as_str())?.partition(*index));
+        if is_loaded && moving.any(|partition| partition.adding.contains(&NodeId(broker))) {
+            self.busy_until.insert(broker, now.after(AFTER_COPYING));
+        }
+        self.busy_until
+            .get(&broker)
+            .is_some_and(|until| now < *until)
     }
 
     fn note_sick(&mut self, sidelined: Sidelined, now: Instant) {

@@ -215,24 +215,23 @@ fn the_last_broken_link_of_a_sidelined_broker_does_not_sideline_its_other_end() 
 }
 
 #[test]
-fn a_move_ends_during_the_probation_of_its_target() {
+fn a_disk_that_receives_a_move_is_busy_until_a_while_after_it() {
     let mut world = World::of_three();
     world.start(4);
     assert_eq!(world.reassign("t", 0, Some(&[1, 2, 4]), true).0, 0);
-
-    let live = |world: &mut World, seconds: u64, health: Health| {
+    let live = |world: &mut World, seconds: u64| {
         for _ in 0..seconds {
-            world.live(1, [Well; 3]);
-            world.report(4, &symptoms(4, health));
+            world.live(1, [Loaded(2, &Well); 3]);
+            world.report(4, &symptoms(4, Loaded(2, &SLOW)));
         }
     };
 
-    live(&mut world, 2, SLOW);
-    assert_ne!(world.set_isr("t", &[1, 2, 3, 4]), 0);
-    live(&mut world, 5, Well);
+    live(&mut world, 30);
     assert_eq!(world.set_isr("t", &[1, 2, 3, 4]), 0);
-    live(&mut world, 2, Well);
+    live(&mut world, 15);
     assert_eq!(world.leader_and_isr(), (1, vec![1, 2, 4]));
+    live(&mut world, 10);
+    assert_eq!(world.leader_and_isr(), (1, vec![1, 2]));
 }
 
 #[test]

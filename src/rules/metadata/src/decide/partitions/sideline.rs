@@ -13,9 +13,7 @@ use crate::decide::Decision;
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{Image, Partition, Topic, online_directory};
 use crate::sessions::Sessions;
-use crate::sickness::{
-    Fitness, LeaderClaim, Sidelines, Symptoms, Verdict, fitness, is_ailing, is_cut_off,
-};
+use crate::sickness::{Fitness, LeaderClaim, Sidelines, Symptoms, Verdict, fitness, is_cut_off};
 
 /// Adds to the `decision` of a heartbeat what follows from its `symptoms`.
 pub(crate) fn judge_symptoms(
@@ -126,7 +124,7 @@ fn without_sidelined(
         fitness(sick, partition, replica)
     };
     let worst = partition.isr.iter().map(fitness_of).min()?;
-    if worst == Fitness::Healthy || !partition.isr.iter().any(|id| is_ailing(sick, *id)) {
+    if worst == Fitness::Healthy {
         return None;
     }
 
