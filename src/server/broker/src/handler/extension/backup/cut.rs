@@ -14,7 +14,7 @@ use milena_wire::messages::list_transactions_request::ListTransactionsRequest;
 use crate::broker::Broker;
 use crate::handler::transactions::refusal;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(2);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The ends of the topics in `turns`, at a moment at which no transaction is half committed.
 pub(super) async fn conduct(
@@ -127,7 +127,7 @@ async fn send(broker: &Broker, node: NodeId, request: &BackupRequest) -> Result<
     }
 }
 
-async fn in_time<T>(
+pub(super) async fn in_time<T>(
     broker: &Broker,
     work: impl Future<Output = Result<T, ErrorCode>>,
 ) -> Result<T, ErrorCode> {

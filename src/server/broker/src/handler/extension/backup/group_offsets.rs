@@ -9,13 +9,14 @@ use milena_mirror_rules::hold::OffsetReplay;
 use milena_types::internal_topics::CONSUMER_OFFSETS;
 use milena_types::{ErrorCode, LeaderEpoch, Offset};
 
+use super::cut::{POLL_INTERVAL, in_time};
 use crate::broker::Broker;
 use crate::fetch::topic_reader::{Failure, batches_of};
 
 const READ_BYTES: usize = 64 << 10;
 
-/// A coordinator applies a record before it appends it. So each of its later answers covers the log
-/// up to the bookmark.
+/// A coordinator answers from its committed records. So this waits until the log is committed up to
+/// each bookmark, and all later answers then cover that part.
 pub(super) async fn bookmarks(broker: &Broker) -> Result<BTreeMap<i32, Bookmark>, ErrorCode> {
     // A coordinator that has not started would hide its groups.
     let snapshot = broker.snapshot().await;
@@ -39,6 +40,18 @@ pub(super) async fn bookmarks(broker: &Broker) -> Result<BTreeMap<i32, Bookmark>
             };
             bookmarks.insert(index.get(), bookmark);
         }
+    }
+
+    for (&index, bookmark) in &bookmarks {
+        let (partition, _) = snapshot.partition_of(topic, index)?;
+        let epoch = LeaderEpoch(bookmark.leader_epoch);
+        let committing = async {
+            while partition.committed_in_epoch(epoch)?.offset() < Offset(bookmark.end) {
+                broker.runtime.sleep(POLL_INTERVAL).await;
+            }
+            Ok(())
+        };
+        in_time(broker, committing).await?;
     }
     Ok(bookmarks)
 }
