@@ -148,12 +148,13 @@ async fn run(context: RunContext, runtime: Runtime, incident: Incident) {
         return;
     }
 
+    // What a retired cluster does is no longer counted.
+    context.cluster.did(OPERATION.name);
     context.cluster.retire();
     context.cluster.nodes().for_each(|node| node.take_down());
     if let Err(error) = compare(&context, &runtime, incident).await {
         context.judge.check(&EARLY_ACTION, Err(error.to_string()));
     }
-    context.cluster.did(OPERATION.name);
 }
 
 async fn compare(context: &RunContext, runtime: &Runtime, incident: Incident) -> Checked {
