@@ -105,10 +105,11 @@ fn a_browser_searches_and_shows_causes() {
         "{}",
         tail(&loaded)
     );
+    let (_, stall) = loaded.split_once(r#"<span id="stall">"#).unwrap();
+    let (stall, _) = stall.split_once("</span>").unwrap();
     assert!(
-        loaded.contains(r#"<span id="stall">longest stall: a "#),
-        "{}",
-        tail(&loaded)
+        stall.starts_with("longest stall: ") && stall.contains(" waited "),
+        "{stall}"
     );
     assert!(
         !loaded.contains("<title>broken out"),

@@ -4,8 +4,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use milena_log::journal::JOURNAL;
+use milena_log::names::HIGH_WATERMARKS;
 
 use super::{TOPIC, refusal, start, topic};
+use crate::support::cluster::wait_for;
 use crate::support::journal::{freeze_with_entry, segment_of};
 use crate::support::{Run, Scratch, Server, assert_contains, entries, names_in};
 
@@ -51,6 +53,12 @@ impl Killed {
         } else {
             (second.clone(), first.clone())
         };
+
+        // Only the checkpoint tells a log that is away from one that was deleted.
+        wait_for("the checkpoint names the log", || {
+            let checkpoint = fs::read_to_string(home.join(HIGH_WATERMARKS)).ok()?;
+            checkpoint.contains(TOPIC).then_some(())
+        });
         let entry = freeze_with_entry(&server, &home, || (0..3).for_each(|_| write()));
         server.kill();
 

@@ -157,7 +157,8 @@ fn one_large_append_reserves_little_more_than_itself() {
     let mut log = padded_log(&story);
     let before = story.disk.control.used();
 
-    append(&mut log, &"x".repeat(LARGE as usize));
+    let batch = record("key", &"x".repeat(LARGE as usize));
+    block_on(log.append(vec![batch], LeaderEpoch(0), NOW)).unwrap();
     assert!(log.has_tail());
     assert!(story.disk.control.used() - before < 3 * LARGE);
 }
