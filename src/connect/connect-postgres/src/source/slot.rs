@@ -171,7 +171,8 @@ pub async fn publish(
                     table.is_captured && is_logged && (table.is_listed || may_add)
                 }
             };
-            let (mut added, mut dropped) = (Vec::new(), Vec::new());
+            let mut added = Vec::new();
+            let mut dropped = Vec::new();
             for table in survey.tables.values() {
                 match (is_wanted(table), table.is_listed) {
                     (true, false) => added.push(table),
