@@ -239,7 +239,9 @@ fn a_damaged_batch_does_not_stop_a_group_that_orders_by_key() {
     let value = bytes.windows(7).position(|window| window == b"damaged");
     bytes[value.expect("the batch is not compressed")] ^= 1;
 
-    let server = Server::start(data.path(), free_port(), &SERVER);
+    // The broker must not notice the damage, or it would refuse to serve the batch.
+    let unscrubbed = [&SERVER[..], &["--set", "milena.log.scrub.interval.ms=-1"]].concat();
+    let server = Server::start(data.path(), free_port(), &unscrubbed);
     let session = Session { server, data };
     std::fs::write(&segment, bytes).expect("the segment can be written");
 
