@@ -35,6 +35,8 @@ pub struct Groups {
     pub with_members: BTreeSet<String>,
     /// The ids of all selected queues, also without offsets.
     pub queues: BTreeSet<String>,
+    /// The ids of the groups that two brokers claim. Their offsets are not read.
+    pub disputed: BTreeSet<String>,
     /// A sentence for each group that could not be read.
     pub failures: Vec<String>,
 }
@@ -72,17 +74,31 @@ pub fn read<'a>(client: &'a Client, report: &'a MirrorReport) -> BoxFuture<'a, R
         let selection = Selection::of(&report.mirror.options).map_err(Error::Refused)?;
         let mut groups = Groups::default();
         let mut ids = Vec::new();
-        for group in client.list_groups(&GroupFilter::default()).await? {
+        let listed = client
+            .list_groups_of_each_broker(&GroupFilter::default())
+            .await?;
+        for claims in listed.chunk_by(|one, other| one.id == other.id) {
+            let group = &claims[0];
             if !selection.has_group(&group.id).map_err(Error::Refused)? {
                 continue;
             }
             if group.protocol_type == "share" {
                 groups.queues.insert(group.id.clone());
             }
-            if group.state != GroupState::Empty {
+            if claims.iter().any(|claim| claim.state != GroupState::Empty) {
                 groups.with_members.insert(group.id.clone());
             }
-            ids.push(group.id);
+
+            // A coordinator that has not learnt that it was replaced answers with old offsets.
+            if claims.len() > 1 {
+                groups.disputed.insert(group.id.clone());
+                groups.failures.push(format!(
+                    "brokers {} and {} both coordinate group {}, so its offsets may be out of date",
+                    group.coordinator, claims[1].coordinator, group.id
+                ));
+                continue;
+            }
+            ids.push(group.id.clone());
         }
 
         let copied = ranges(report, |reported| Some(reported.copied_end()));
@@ -142,7 +158,7 @@ async fn offsets_of(
 /// asked for by name, since a list also lacks the groups that the login may no longer see.
 pub async fn add_deleted(source: &Client, groups: &mut Groups, written: &Written) -> Result<()> {
     let mut missing = Vec::from_iter(written.keys().cloned());
-    missing.retain(|id| !groups.offsets.contains_key(id));
+    missing.retain(|id| !groups.offsets.contains_key(id) && !groups.disputed.contains(id));
 
     for (id, found) in offsets_of(source, missing, &groups.queues, &Ranges::new()).await? {
         if let Ok(offsets) = found

@@ -6,7 +6,6 @@ pub(crate) mod lag;
 pub(crate) mod offsets;
 pub(crate) mod share;
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
@@ -170,6 +169,19 @@ impl Client {
         filter: &'a GroupFilter,
     ) -> BoxFuture<'a, Result<Vec<GroupListing>, ClientError>> {
         Box::pin(async move {
+            let mut groups = self.list_groups_of_each_broker(filter).await?;
+            groups.dedup_by(|later, earlier| later.id == earlier.id);
+            Ok(groups)
+        })
+    }
+
+    /// Like [`Client::list_groups`], with an entry for each broker that lists a group. There are two
+    /// if the group moves in the meantime, or if a broker has not learnt that it was replaced.
+    pub fn list_groups_of_each_broker<'a>(
+        &'a self,
+        filter: &'a GroupFilter,
+    ) -> BoxFuture<'a, Result<Vec<GroupListing>, ClientError>> {
+        Box::pin(async move {
             let request = ListGroupsRequest {
                 states_filter: filter
                     .states
@@ -208,8 +220,7 @@ impl Client {
             }));
         }
 
-        // A group that moves in the meantime may be listed twice.
-        let mut groups = BTreeMap::new();
+        let mut groups = Vec::new();
         for answer in join_all(requests).await {
             let (node, answer) = answer?;
             if answer.error_code != 0 {
@@ -220,11 +231,13 @@ impl Client {
             }
 
             for group in &answer.groups {
-                groups.insert(group.group_id.to_string(), listing(group, node));
+                groups.push(listing(group, node));
             }
         }
 
-        Ok(groups.into_values().collect())
+        groups.sort_by(|one, other| one.id.cmp(&other.id));
+        groups.dedup_by(|one, other| one.id == other.id && one.coordinator == other.coordinator);
+        Ok(groups)
     }
 
     /// Deletes groups with their committed offsets. Each group has its own result:
