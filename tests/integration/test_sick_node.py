@@ -7,6 +7,7 @@ import shutil
 import signal
 import subprocess
 import time
+from collections.abc import Callable
 from typing import Any
 from urllib.error import HTTPError
 from urllib.request import urlopen
@@ -22,6 +23,13 @@ from proofs.sick_node.trial import TOPIC, Nodes, Traffic
 
 # No timeout of a server or of the producer ends the wait in these tests.
 NO_LAG_LIMIT = {"replica.lag.time.max.ms": 3_600_000}
+ALONE = {
+    "offsets.topic.num.partitions": 1,
+    "offsets.topic.replication.factor": 1,
+    "transaction.state.log.num.partitions": 1,
+    "transaction.state.log.replication.factor": 1,
+    "transaction.state.log.min.isr": 1,
+}
 PATIENT_PRODUCER = {"socket.timeout.ms": 300_000, "request.timeout.ms": 900_000, "message.timeout.ms": 0}
 
 
@@ -206,31 +214,86 @@ def test_a_leader_that_is_cut_off_with_lone_records_is_not_rolled(lab: Lab) -> N
     traffic.check()
 
 
+def commit_twenty_offsets(cluster: Cluster) -> None:
+    """Each has a note, such as `note-005`, by which a test finds it in the log."""
+    cluster.milena("topic", "create", "t", "-p", "2")
+    with contextlib.closing(billing(cluster)) as group:
+        for offset in range(1, 21):
+            group.commit(offsets=[TopicPartition("t", 0, offset, f"note-{offset:03}")], asynchronous=False)
+
+
+def billing(cluster: Cluster) -> Consumer:
+    return Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "billing", "log_level": 0})
+
+
+def committed(cluster: Cluster) -> int | None:
+    # The call fails if the coordinator moves meanwhile.
+    with contextlib.suppress(KafkaException), contextlib.closing(billing(cluster)) as reader:
+        return int(reader.committed([TopicPartition("t", 0)], 5)[0].offset)
+    return None
+
+
+def damage_offsets(lab: Lab, cluster: Cluster, node: int, find: Callable[[bytes], int]) -> None:
+    """Restarts `node` with one wrong bit in its log of offsets, at the position that `find` gives."""
+    cluster.nodes[node].kill(signal.SIGTERM)
+    (segment,) = (lab.folder / f"node{node}" / "__consumer_offsets-0").glob("*.log")
+    log = bytearray(segment.read_bytes())
+    log[find(bytes(log))] ^= 1
+    segment.write_bytes(log)
+    cluster.nodes[node].start()
+
+
+def fifth_commit(log: bytes) -> int:
+    return log.index(b"note-005")
+
+
+def end_of_first_marker(log: bytes) -> int:
+    start = 0
+    while True:
+        end = start + 12 + int.from_bytes(log[start + 8 : start + 12])
+        is_control = log[start + 22] & 0x20
+        if is_control:
+            return end - 2
+        start = end
+
+
 def test_a_coordinator_with_a_damaged_log_is_replaced(lab: Lab) -> None:
     cluster = Cluster(lab, 3, settings={"offsets.topic.num.partitions": 1, "milena.log.scrub.interval.ms": -1})
-    cluster.milena("topic", "create", "t")
-    settings: dict[str, Any] = {"bootstrap.servers": cluster.bootstrap, "group.id": "billing", "log_level": 0}
-    group = Consumer(settings)
-    for offset in range(1, 21):
-        group.commit(offsets=[TopicPartition("t", 0, offset, f"note-{offset:03}")], asynchronous=False)
-    group.close()
+    commit_twenty_offsets(cluster)
 
     # After a clean stop, nothing reads the log again until its broker leads.
     first, second, _ = partitions(cluster, "__consumer_offsets")[0]["replicas"]
-    cluster.nodes[second].kill(signal.SIGTERM)
-    (segment,) = (lab.folder / f"node{second}" / "__consumer_offsets-0").glob("*.log")
-    segment.write_bytes(segment.read_bytes().replace(b"note-005", b"nota-005"))
-    cluster.nodes[second].start()
+    damage_offsets(lab, cluster, second, fifth_commit)
     until("all are in sync", lambda: len(partitions(cluster, "__consumer_offsets")[0]["isr"]) == 3)
 
     cluster.nodes[first].kill(signal.SIGTERM)
     cluster.nodes[first].start()
     cluster.nodes[second].until_printed("is created again from the other replicas")
+    until_equal("the group has its offset", lambda: committed(cluster), 20)
 
-    def committed() -> int | None:
-        # The call fails if the coordinator moves meanwhile.
-        with contextlib.suppress(KafkaException), contextlib.closing(Consumer(settings)) as reader:
-            return int(reader.committed([TopicPartition("t", 0)], 5)[0].offset)
-        return None
 
-    until_equal("the group has its offset", committed, 20)
+def test_the_only_coordinator_serves_its_groups_without_a_damaged_commit(lab: Lab) -> None:
+    cluster = Cluster(lab, 1, settings=ALONE)
+    commit_twenty_offsets(cluster)
+
+    damage_offsets(lab, cluster, 1, fifth_commit)
+    until_equal("the group has its last offset", lambda: committed(cluster), 20)
+    cluster.nodes[1].until_printed("the groups are loaded without these damaged records")
+
+
+def test_a_damaged_abort_lets_no_later_transaction_commit_the_aborted_offset(lab: Lab) -> None:
+    cluster = Cluster(lab, 1, settings=ALONE)
+    commit_twenty_offsets(cluster)
+
+    producer = Producer({"bootstrap.servers": cluster.bootstrap, "transactional.id": "biller", "log_level": 0})
+    producer.init_transactions(60)
+    with contextlib.closing(billing(cluster)) as group:
+        for partition, end in ((0, producer.abort_transaction), (1, producer.commit_transaction)):
+            producer.begin_transaction()
+            producer.send_offsets_to_transaction([TopicPartition("t", partition, 99)], group.consumer_group_metadata())
+            end(60)
+        until_equal("the commit is complete", lambda: group.committed([TopicPartition("t", 1)], 60)[0].offset, 99)
+
+    damage_offsets(lab, cluster, 1, end_of_first_marker)
+    cluster.nodes[1].until_printed("the groups are loaded without these damaged records")
+    assert until("the group has an offset", lambda: committed(cluster)) == 20

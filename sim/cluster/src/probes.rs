@@ -160,7 +160,7 @@ mod tests {
             ),
             (
                 DELAYING[0],
-                include_str!("../../../src/server/broker/src/partition/append.rs"),
+                include_str!("../../../src/server/broker/src/partition/acknowledgement.rs"),
             ),
             (
                 DELAYING[1],

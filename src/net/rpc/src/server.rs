@@ -512,6 +512,7 @@ impl Accepted {
             id: self.id.id,
             peer: connection.peer,
             local: connection.local,
+            opened_at: self.runtime.clock.now(),
             security: connection.security.clone(),
             listener: self.listener.clone(),
             identity: Identity::anonymous(),

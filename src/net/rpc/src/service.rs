@@ -60,6 +60,8 @@ pub struct ConnectionInfo {
     pub peer: SocketAddr,
     /// The server's address.
     pub local: SocketAddr,
+    /// When it was accepted, or when the first login ended.
+    pub opened_at: Instant,
     /// The security of the connection.
     pub security: ConnectionSecurity,
     /// The name of the listener.

@@ -11,6 +11,8 @@ pub enum BadNews {
     LeftOutDirectory(String),
     /// The log of this partition is damaged.
     DamagedLog(TopicPartition),
+    /// Reads of the log of this partition keep failing.
+    UnreadableLog(TopicPartition),
     /// The log of this partition cannot be opened.
     UnopenedLog(TopicPartition),
 }

@@ -25,6 +25,7 @@ mod metadata_view;
 mod metrics;
 mod mirror_status;
 mod partition;
+mod peer_connection;
 mod placement;
 mod quotas;
 mod recorder;

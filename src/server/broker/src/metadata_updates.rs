@@ -279,7 +279,7 @@ impl MetadataUpdates {
         }
 
         for id in &changed {
-            if let Some(Hosted::Online(partition)) = next.hosted.get(id)
+            if let Some(partition) = next.open_partition(*id)
                 && self.apply_to_partition(partition, &next).await
             {
                 busy.push(partition.clone());

@@ -126,7 +126,6 @@ impl Service for BrokerService {
 
     fn disconnected(&self, connection: &Arc<ConnectionInfo>) {
         self.0.shares.disconnected(connection);
-        self.0.sickness.disconnected(connection.peer);
     }
 
     fn call<'a>(&'a self, request: Request) -> BoxFuture<'a, Call> {

@@ -83,6 +83,14 @@ impl Snapshot {
                 .is_empty()
     }
 
+    /// The partition `id`, if its log is open on this node.
+    pub(crate) fn open_partition(&self, id: TopicIdPartition) -> Option<&Arc<Partition>> {
+        match self.hosted.get(&id)? {
+            Hosted::Online(partition) => Some(partition),
+            Hosted::Offline { .. } => None,
+        }
+    }
+
     /// The partitions that are in service in the log directory `directory`.
     pub(crate) fn online_in(&self, directory: DirectoryId) -> Vec<&Arc<Partition>> {
         let mut partitions = Vec::new();

@@ -1,14 +1,16 @@
 //! Loads the state from the log. It reads a consistent view, so compaction may go on meanwhile.
 
-use milena_batch::StoredBatch;
+use std::collections::BTreeMap;
+
+use milena_batch::{EndMarker, StoredBatch};
 use milena_machine::Decide;
 use milena_probe::{always, buggify};
 use milena_runtime::Runtime;
-use milena_types::{LeaderEpoch, Offset};
+use milena_types::{LeaderEpoch, Offset, ProducerId};
 
 use crate::batches;
 use crate::log::{Log, LogError, contained};
-use crate::rules::{Entry, Rules};
+use crate::rules::{Entry, Producer, Rules};
 
 /// The task yields after so many bytes, so that it does not delay other tasks of its thread.
 const YIELD_BYTES: usize = 64 * 1024;
@@ -22,6 +24,8 @@ pub(crate) struct Loaded<R: Rules> {
     pub last_epoch: Option<LeaderEpoch>,
     /// The number of records.
     pub records: u64,
+    /// The producers whose transactions are open at this point of the log.
+    open: BTreeMap<ProducerId, Producer>,
 }
 
 /// Replays the whole log.
@@ -40,12 +44,24 @@ pub(crate) async fn load<R: Rules>(
         end,
         last_epoch: None,
         records: 0,
+        open: BTreeMap::new(),
     };
     R::set_high_watermark(&mut loaded.core, log.committed()?);
 
     let mut next = start;
     let mut since_yield = 0;
     while next < end {
+        if let Some(sound) = history.skip_damage(next) {
+            let forgotten = || {
+                loaded
+                    .abort_open(rules, next)
+                    .map_err(LogError::Unavailable)
+            };
+            contained(forgotten)?;
+            next = sound;
+            continue;
+        }
+
         let mut bytes = history.read(next).await.map_err(LogError::Unavailable)?;
         if bytes.is_empty() {
             // compaction removed the last records
@@ -102,16 +118,8 @@ impl<R: Rules> Loaded<R> {
     ) -> Result<Offset, String> {
         let last = batch.last_offset();
         for (offset, entry) in entries {
-            if offset < start {
-                continue;
-            }
-
-            let record = rules
-                .decode(entry)
-                .map_err(|error| format!("the record at offset {offset}: {error}"))?;
-            if let Some(record) = record {
-                self.core.apply(&record, offset);
-                self.records += 1;
+            if offset >= start {
+                self.apply(rules, offset, entry)?;
             }
         }
 
@@ -121,5 +129,35 @@ impl<R: Rules> Loaded<R> {
             self.last_epoch = Some(batch.header.partition_leader_epoch);
         }
         Ok(last.next())
+    }
+
+    /// Drops what the open transactions have written before the damage at `offset`. The damage may
+    /// hide an abort, and the producer's next commit would then cover the aborted records too.
+    fn abort_open(&mut self, rules: &R, offset: Offset) -> Result<(), String> {
+        let abort = EndMarker {
+            committed: false,
+            coordinator_epoch: -1,
+        };
+        for producer in std::mem::take(&mut self.open).into_values() {
+            self.apply(rules, offset, Entry::End(producer, abort))?;
+        }
+        Ok(())
+    }
+
+    fn apply(&mut self, rules: &R, offset: Offset, entry: Entry) -> Result<(), String> {
+        match &entry {
+            Entry::Plain(_) => {}
+            Entry::Transactional(producer, _) => _ = self.open.insert(producer.id, *producer),
+            Entry::End(producer, _) => _ = self.open.remove(&producer.id),
+        }
+
+        let record = rules
+            .decode(entry)
+            .map_err(|error| format!("the record at offset {offset}: {error}"))?;
+        if let Some(record) = record {
+            self.core.apply(&record, offset);
+            self.records += 1;
+        }
+        Ok(())
     }
 }

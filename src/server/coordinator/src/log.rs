@@ -53,6 +53,11 @@ pub trait History: Send + Sync {
     fn report_damage(&self, _offset: Offset) -> BoxFuture<'_, ()> {
         Box::pin(async {})
     }
+
+    /// Where a load goes on, if the records at `offset` are damaged and it must do without them.
+    fn skip_damage(&self, _offset: Offset) -> Option<Offset> {
+        None
+    }
 }
 
 /// Runs a `step` of the core. A broken invariant is an error, so the state is dropped before any

@@ -151,6 +151,7 @@ mod tests {
                 id: 1,
                 peer: address,
                 local: address,
+                opened_at: Default::default(),
                 security: ConnectionSecurity::PLAINTEXT,
                 listener: listener.to_owned(),
                 identity: Identity::of(Principal::user(user)),

@@ -188,6 +188,7 @@ impl Authenticator {
         }
 
         info.is_authenticated = true;
+        info.opened_at = self.runtime.clock.now();
         Ok(Established {
             read: connection.read,
             write: connection.write,

@@ -1,6 +1,8 @@
 //! What heartbeats and their answers say about sickness. It travels as JSON in a tagged field, which
 //! Apache Kafka ignores.
 
+use std::collections::BTreeSet;
+
 use milena_types::{PartitionIndex, TopicIdPartition, Uuid};
 use milena_wire::UnknownTags;
 use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
@@ -20,7 +22,7 @@ pub struct Symptoms {
     /// Its working directories for partitions.
     pub disks: Vec<DiskSymptoms>,
     /// The active brokers that have not answered its fetches for a while.
-    pub unreachable: Vec<i32>,
+    pub unreachable: BTreeSet<i32>,
     /// Whether the disk of its metadata log hangs or is full. It may not learn of a new controller.
     pub is_metadata_disk_sick: bool,
     /// Whether, on such a disk, its metadata stands still while the controller has more.
@@ -33,7 +35,7 @@ pub struct Symptoms {
     /// says yes, and would replace any other without asking.
     pub acknowledges_alone: Option<bool>,
     /// The handovers that it was asked for, until it knows of a later leader epoch.
-    pub handovers: Vec<Handover>,
+    pub handovers: BTreeSet<Handover>,
 }
 
 /// How a directory has lately got on with its reads, writes and syncs.
@@ -72,7 +74,7 @@ pub struct LeaderClaim {
 }
 
 /// The controller's request to a sick leader to give up a partition, and that leader's answer.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct Handover {
     /// The leadership that is to end.
     pub claim: LeaderClaim,
@@ -91,7 +93,7 @@ pub struct Verdict {
     /// The same for crash loops. In `sidelined`, earlier releases would keep them out of their ISRs.
     pub restarting: Vec<Sidelined>,
     /// The handovers that this broker is asked for. All others are withdrawn, or their claims are over.
-    pub handovers: Vec<Handover>,
+    pub handovers: BTreeSet<Handover>,
     /// The handovers that are over. A broker with a sick disk may be unable to apply that metadata.
     pub deposed: Vec<LeaderClaim>,
     /// The offset of the controller's last metadata record.

@@ -1,7 +1,7 @@
 //! Remembers what is sidelined, and lets it return once it has been well for a while. That time
 //! doubles with each relapse, so a disk that hangs now and then does not stop writes each time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_machine::exponential_backoff;
@@ -36,8 +36,8 @@ pub(crate) struct Sidelines {
     /// Until when each broker counts as busy with copies.
     busy_until: BTreeMap<i32, Instant>,
     review_at: Instant,
-    /// The handovers that the last review has asked for, each with the number of its request.
-    requests: BTreeMap<(NodeId, LeaderClaim), u64>,
+    /// The handovers that the last review has asked each leader for.
+    requests: BTreeMap<(NodeId, LeaderClaim), Handover>,
 }
 
 #[derive(Debug)]
@@ -54,32 +54,24 @@ impl Sidelines {
         &mut self,
         image: &Image,
         broker: i32,
-        mut symptoms: Symptoms,
+        symptoms: Symptoms,
         now: Instant,
     ) -> Vec<Sidelined> {
         // The last review may have waited for these answers.
-        symptoms.handovers.retain(|handover| {
-            let asked = self.requests.get(&(NodeId(broker), handover.claim));
-            handover.is_ready && asked == Some(&handover.request)
-        });
-        symptoms.handovers.sort_by_key(|handover| handover.claim);
-        if !symptoms.handovers.is_empty() {
+        if symptoms.handovers.iter().any(|handover| handover.is_ready) {
             self.review_at = now;
         }
 
-        let is_unreached = self
-            .reports
-            .values()
-            .any(|other| other.symptoms.unreachable.contains(&broker));
-        let unreached_before = self
-            .reports
-            .get(&broker)
-            .and_then(|last| last.unreached_since);
-        let report = Report {
+        let mut report = Report {
             symptoms,
             received: now,
-            unreached_since: is_unreached.then(|| unreached_before.unwrap_or(now)),
+            unreached_since: None,
         };
+        let mut others = self.reports.values();
+        if others.any(|other| other.symptoms.unreachable.contains(&broker)) {
+            let last = self.reports.get(&broker);
+            report.unreached_since = last.and_then(|last| last.unreached_since).or(Some(now));
+        }
         self.reports.insert(broker, report);
         self.reports.retain(|id, _| image.is_active(NodeId(*id)));
 
@@ -177,23 +169,15 @@ impl Sidelines {
 
     /// The same for the answer to a heartbeat of `broker`.
     pub(crate) fn verdict(&self, broker: NodeId) -> Verdict {
-        let mut handovers = Vec::new();
-        for (&(leader, claim), &request) in &self.requests {
-            if leader == broker {
-                handovers.push(Handover {
-                    claim,
-                    request,
-                    is_ready: false,
-                });
-            }
-        }
+        let requests = self.requests.iter();
+        let own_requests = requests.filter(|((leader, _), _)| *leader == broker);
 
         let cases = self.current.iter().copied();
         let (restarting, sidelined) = cases.partition(|case| case.sickness == Sickness::Restarting);
         Verdict {
             sidelined,
             restarting,
-            handovers,
+            handovers: own_requests.map(|(_, handover)| *handover).collect(),
             ..Verdict::default()
         }
     }
@@ -226,22 +210,28 @@ impl Sidelines {
 
     /// Whether `leader` has agreed to the standing request to give up `claim`.
     pub(crate) fn is_ready(&self, leader: NodeId, claim: LeaderClaim) -> bool {
-        let Some(report) = self.reports.get(&leader.get()) else {
+        let Some(&asked) = self.requests.get(&(leader, claim)) else {
             return false;
         };
 
-        let ready = &report.symptoms.handovers;
-        let found = ready.binary_search_by_key(&claim, |handover| handover.claim);
-        let asked = self.requests.get(&(leader, claim));
-        found.is_ok_and(|position| asked == Some(&ready[position].request))
+        let agreed = Handover {
+            is_ready: true,
+            ..asked
+        };
+        let report = self.reports.get(&leader.get());
+        report.is_some_and(|report| report.symptoms.handovers.contains(&agreed))
     }
 
     /// Asks for the `wanted` handovers, and withdraws all other requests.
-    pub(crate) fn ask_for(&mut self, wanted: Vec<(NodeId, LeaderClaim)>, now: Instant) {
-        let earlier = std::mem::take(&mut self.requests);
-        for key in wanted {
-            let request = earlier.get(&key).copied().unwrap_or(now.0);
-            self.requests.insert(key, request);
+    pub(crate) fn ask_for(&mut self, wanted: &BTreeSet<(NodeId, LeaderClaim)>, now: Instant) {
+        self.requests.retain(|key, _| wanted.contains(key));
+        for &(leader, claim) in wanted {
+            let new = Handover {
+                claim,
+                request: now.0,
+                is_ready: false,
+            };
+            self.requests.entry((leader, claim)).or_insert(new);
         }
     }
 

@@ -1,5 +1,7 @@
 //! Sick replicas leave their ISRs and return, and a controller's own pause fences nobody.
 
+use std::collections::BTreeSet;
+
 use super::*;
 use crate::{DiskSymptoms, Handover, LeaderClaim, Sickness, Symptoms, Verdict};
 
@@ -71,7 +73,7 @@ fn symptoms(broker: i32, health: Health) -> Symptoms {
             disk.delay_ms = delay;
             disk.waited_ms = waited;
         }
-        CannotReach(peers) => symptoms.unreachable = peers.to_vec(),
+        CannotReach(peers) => symptoms.unreachable = peers.iter().copied().collect(),
         MissesMetadata => symptoms.misses_metadata = true,
         Blocked => symptoms.is_blocked = true,
     }
@@ -80,9 +82,9 @@ fn symptoms(broker: i32, health: Health) -> Symptoms {
     symptoms
 }
 
-fn agreeing(asked: &[Handover], mut symptoms: Symptoms) -> Symptoms {
+fn agreeing(asked: &BTreeSet<Handover>, mut symptoms: Symptoms) -> Symptoms {
     for &handover in asked {
-        symptoms.handovers.push(Handover {
+        symptoms.handovers.insert(Handover {
             is_ready: true,
             ..handover
         });
@@ -314,11 +316,11 @@ fn a_sick_leader_is_told_why_and_what_it_no_longer_leads() {
     let mut world = World::of_three();
     let claim = world.claim("t");
     let claiming = |health| Symptoms {
-        handovers: vec![Handover {
+        handovers: BTreeSet::from([Handover {
             claim,
             request: 0,
             is_ready: false,
-        }],
+        }]),
         ..symptoms(1, health)
     };
     assert_eq!(world.report(1, &claiming(Well)).deposed, []);
@@ -363,10 +365,11 @@ fn a_leader_is_replaced_only_after_it_has_agreed() {
 
     // The answer to the deciding heartbeat must not look like a withdrawal.
     let asked = own.handovers;
+    let claim = asked.first().expect("a handover is asked for").claim;
     let ready = agreeing(&asked, symptoms(1, Full));
     assert_eq!(world.report(1, &ready).handovers, asked);
     assert_eq!(world.leader_and_isr(), (2, vec![2, 3]));
-    assert_eq!(world.report(1, &ready).deposed, [asked[0].claim]);
+    assert_eq!(world.report(1, &ready).deposed, [claim]);
 }
 
 #[test]
@@ -414,7 +417,7 @@ fn a_late_agreement_to_a_withdrawn_request_replaces_no_leader() {
         world.live(1, [Paused, Well, Well]);
         world.report(1, &symptoms(1, Well));
     }
-    assert_eq!(world.report(1, &symptoms(1, Well)).handovers, []);
+    assert!(world.report(1, &symptoms(1, Well)).handovers.is_empty());
 
     for _ in 0..2 {
         world.report(1, &agreeing(&asked, symptoms(1, Full)));

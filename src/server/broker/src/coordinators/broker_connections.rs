@@ -14,6 +14,7 @@ use milena_wire::Request;
 
 use crate::broker_config::BrokerConfig;
 use crate::metadata_view::MetadataView;
+use crate::peer_connection::{self, NotConnected};
 use crate::snapshot::Snapshot;
 
 /// Why there is no answer.
@@ -21,8 +22,8 @@ use crate::snapshot::Snapshot;
 pub(crate) enum NoAnswer {
     #[error("{0}")]
     Rpc(#[from] RpcError),
-    #[error("it has no address for the listener {0}")]
-    NoAddress(String),
+    #[error("{0}")]
+    NotConnected(#[from] NotConnected),
     #[error("it is fenced or cut off, or has restarted")]
     Gone,
 }
@@ -124,26 +125,16 @@ impl BrokerConnections {
         }
 
         let server = &self.config.server;
-        let listener = server.inter_broker_listener_name.as_str();
-        let snapshot = self.metadata.snapshot().await;
-        let endpoint = snapshot
-            .image
-            .broker(node)
-            .and_then(|broker| broker.endpoint(listener))
-            .cloned()
-            .ok_or_else(|| NoAnswer::NoAddress(listener.to_owned()))?;
-
-        let config = RpcConfig {
-            connect_timeout: server.replication.socket_timeout,
+        let rpc = RpcConfig {
             request_timeout: server.request_timeout,
-            security: self.config.inter_broker.clone(),
             ..RpcConfig::new(&format!(
                 "{CLIENT_ID_PREFIX}{}-{}",
                 server.node_id, self.purpose
             ))
         };
+        let image = &self.metadata.snapshot().await.image;
         let client =
-            RpcClient::connect_with(&self.runtime, &endpoint.host, endpoint.port, &config).await?;
+            peer_connection::connect(&self.runtime, &self.config, image, node, rpc).await?;
 
         *slot = Some((epoch, client.clone()));
         Ok(client)

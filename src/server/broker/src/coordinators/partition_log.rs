@@ -5,8 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use milena_batch::Batch;
 use milena_coordinator::{History, Log, LogError};
-use milena_log::LogView;
+use milena_log::{LogView, ReadError};
 use milena_runtime::BoxFuture;
+use milena_types::internal_topics::CONSUMER_OFFSETS;
 use milena_types::{ErrorCode, LeaderEpoch, Offset};
 
 use crate::fetch::purgatory::{FOREVER, WaitingRequest};
@@ -121,16 +122,43 @@ impl History for Snapshot {
 
     fn read(&self, from: Offset) -> BoxFuture<'_, Result<Bytes, String>> {
         Box::pin(async move {
-            let slice = self
-                .view
-                .read(from, self.read_bytes, self.end(), true)
-                .await;
-            let slice = slice.map_err(|error| error.to_string())?;
-            slice.bytes().await.map_err(|error| error.to_string())
+            let failed = |error: ReadError| {
+                if let ReadError::Io(error) = &error {
+                    self.partition.note_read_error(error);
+                }
+                error.to_string()
+            };
+
+            let reading = self.view.read(from, self.read_bytes, self.end(), true);
+            let slice = reading.await.map_err(failed)?;
+            slice.bytes().await.map_err(|error| failed(error.into()))
         })
     }
 
     fn report_damage(&self, offset: Offset) -> BoxFuture<'_, ()> {
         Box::pin(self.partition.find_damage_from(offset))
+    }
+
+    /// Without a record, a group only falls back to its earlier offsets or members. A transaction
+    /// could be aborted after it was committed, so the other coordinators skip nothing.
+    fn skip_damage(&self, offset: Offset) -> Option<Offset> {
+        let end = self.view.end_of_damage(offset)?;
+        let is_of_groups = self.partition.name.topic.as_str() == CONSUMER_OFFSETS;
+        let is_only_replica = self.partition.state.with_now(|state| {
+            let leadership = state.replica.leadership();
+            leadership.is_some_and(|leadership| leadership.replicas.len() == 1)
+        });
+        if !is_of_groups || !is_only_replica {
+            return None;
+        }
+
+        tracing::error!(
+            partition = %self.partition.name,
+            from = %offset,
+            upto = %end,
+            "the groups are loaded without these damaged records, since there is no other replica; \
+             a group whose last commit was among them gets its previous offset, or none"
+        );
+        Some(end)
     }
 }

@@ -11,7 +11,7 @@ use milena_types::{ErrorCode, LeaderEpoch, NodeId, PartitionIndex, TopicIdPartit
 
 use crate::coordinators::partition_log::PartitionLog;
 use crate::partition::Partition;
-use crate::snapshot::{Hosted, Snapshot};
+use crate::snapshot::Snapshot;
 
 /// The rules of a coordinator in one leader epoch.
 type NewRules<R> = Box<dyn Fn(&LeaderPartition) -> Arc<R> + Send + Sync>;
@@ -108,7 +108,7 @@ impl<R: Rules> TopicCoordinators<R> {
                 topic_id: topic.id,
                 partition: *index,
             };
-            if let Some(Hosted::Online(partition)) = snapshot.hosted.get(&id) {
+            if let Some(partition) = snapshot.open_partition(id) {
                 let led = LeaderPartition {
                     partition: partition.clone(),
                     leader_epoch: registered.leader_epoch,

@@ -15,7 +15,6 @@ use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::placement::assignments::DirectoryReports;
 use crate::registration::Registration;
-use crate::snapshot::Hosted;
 
 /// The longest wait before the scrubber checks whether the node is stopping.
 const WAIT_MAX: Duration = Duration::from_secs(60);
@@ -83,7 +82,7 @@ impl Scrubber {
             }
             Next::Scrub(target) => {
                 let snapshot = self.metadata.snapshot().await;
-                if let Some(Hosted::Online(partition)) = snapshot.hosted.get(&target.partition) {
+                if let Some(partition) = snapshot.open_partition(target.partition) {
                     self.scrub(partition, target).await;
                 }
             }

@@ -222,7 +222,7 @@ impl Reading {
             bytes,
             start_offset: view.log_start_offset.offset().get(),
             end_offset: view.log_end_offset.offset().get(),
-            is_damaged: view.is_damaged(),
+            is_damaged: state.is_damaged(),
             producers: view.producers.count,
             transaction_idle: seen_at.map(|seen_at| age(seen_at, now.wall)),
             verifications,

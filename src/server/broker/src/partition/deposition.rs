@@ -11,12 +11,18 @@ use milena_replica::{AckWait, Acknowledgement, Acks, Event, Replica};
 use milena_runtime::sync::OwnedMutexGuard;
 use milena_runtime::{BoxFuture, Lane, select};
 use milena_types::internal_topics::is_internal;
-use milena_types::{ErrorCode, LeaderEpoch, Offset};
+use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, Offset};
 
-use crate::partition::Partition;
 use crate::partition::refused::Refused;
+use crate::partition::{Partition, State};
 
 impl Partition {
+    /// Notes that the records below `end` may be acknowledged without the followers.
+    pub(super) async fn note_lone_append(&self, end: LogEndOffset) {
+        let note = |state: &mut State| state.lone_end = state.lone_end.max(end.offset());
+        self.state.with(note).await;
+    }
+
     /// The end of the records that this leader may have acknowledged without the followers.
     pub(crate) fn lone_end(&self) -> Offset {
         self.state

@@ -1,6 +1,28 @@
 //! One partition on this node: its log and its replica core. The core decides; this module applies
 //! its decisions.
+//!
+//! # Rules
+//!
+//! 1. **The log changes only while the writer is locked, and so does the leader.** No append is
+//!    therefore under way in an epoch that ends. The one exception is a leader whose disk hangs: it can
+//!    be deposed without the writer, and then acknowledges nothing more (`deposition`).
+//! 2. **Readers never wait for the writer.** They take the view in the state, which does not change.
+//!    Whoever changes the log shows the new view ([`State::show`]) before it unlocks the writer.
+//! 3. **The view and the core change under one lock of the state.** Otherwise a reader could find a high
+//!    watermark beyond the end of its view.
+//! 4. **Every append of a client or a coordinator is admitted in one place** (`admission`).
+//! 5. **A closed log is gone.** Closing or removing it takes it out of the writer, so a task that still
+//!    holds the partition cannot write to a later log with the same name (`closing`).
+//! 6. **A broken invariant stops this partition alone.** Its log then saves nothing that it has
+//!    derived, and the next start recovers it (`violations`).
+//!
+//! # Locks
+//!
+//! A task takes `maintenance` before `writer`, and `writer` before `state`. The first two may be held
+//! while the disk works. The state is locked only for a closure that does not wait.
 
+mod acknowledgement;
+pub(crate) mod admission;
 pub(crate) mod append;
 pub(crate) mod audit;
 mod awaited_markers;
@@ -20,6 +42,7 @@ pub(crate) mod metadata_changes;
 mod place;
 pub(crate) mod producer_memory;
 pub(crate) mod read;
+mod read_errors;
 pub(crate) mod refused;
 pub(crate) mod report_queue;
 mod scrubbing;
@@ -43,8 +66,8 @@ use milena_replica::{Action, ActiveBrokers, Alteration, Event, OpenedLog, Replic
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Runtime, Shared, Signal};
 use milena_types::{
-    DirectoryId, ErrorCode, HighWatermark, LeaderEpoch, LogEndOffset, NodeId, Offset,
-    PartitionEpoch, TopicIdPartition, TopicPartition,
+    DirectoryId, HighWatermark, LeaderEpoch, LogEndOffset, NodeId, Offset, PartitionEpoch,
+    TopicIdPartition, TopicPartition,
 };
 
 use self::audit::PartitionStep;
@@ -63,6 +86,7 @@ use holds::Holds;
 use metadata_changes::{MetadataChange, PendingChange};
 use place::Place;
 use producer_memory::{HeldProducers, ProducerMemory};
+use read_errors::ReadErrors;
 use report_queue::ReportQueue;
 use settings::PartitionSettings;
 use traffic::Traffic;
@@ -146,6 +170,7 @@ pub(crate) struct State {
     pub(crate) throttled: Throttled,
     pub(crate) completeness: Completeness,
     pub(crate) repair: Repair,
+    read_errors: ReadErrors,
     /// The directory that this process reported last for this log. The report may still be under
     /// way.
     pub(crate) reported_directory: Option<DirectoryId>,
@@ -179,19 +204,9 @@ pub(crate) struct State {
 }
 
 impl State {
-    /// Whether restored records may still have to go in front of the first append.
-    fn awaits_restore(&self) -> bool {
-        let is_empty = self.view.log_start_offset.offset() == self.view.log_end_offset.offset();
-        self.is_restored && is_empty && !self.has_nothing_to_restore
-    }
-
-    /// Sends clients away until the restored records are there. A consumer would take the log for
-    /// empty, and after a failover it would lose its position.
-    fn check_restored(&self) -> Result<(), ErrorCode> {
-        if self.awaits_restore() || self.copy.is_half_restored {
-            return Err(ErrorCode::NotLeaderOrFollower);
-        }
-        Ok(())
+    /// Whether some records are known to be corrupted, or reads of the log keep failing.
+    pub(crate) fn is_damaged(&self) -> bool {
+        self.view.is_damaged() || self.is_unreadable()
     }
 
     /// Notes that this node is about to report `directory`. Returns false if nothing must be
@@ -309,6 +324,7 @@ impl Partition {
             has_nothing_to_restore: false,
             copy: CopyRules::NONE,
             source_start: Offset::ZERO,
+            read_errors: ReadErrors::default(),
             deposed_in: None,
             lone_end: Offset::ZERO,
             inherited_end: log.log_end_offset().offset(),

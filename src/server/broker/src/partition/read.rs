@@ -70,8 +70,7 @@ impl Partition {
         self.state
             .with(|state| {
                 self.in_service(state, |state| {
-                    state.replica.check_reader(current, true)?;
-                    state.check_restored()?;
+                    state.may_read(current)?;
                     Ok(self.committed(state))
                 })
             })
@@ -155,12 +154,7 @@ impl Partition {
 
     /// The answer to ListOffsets for the latest offset (KIP-207).
     pub async fn latest(&self) -> Result<HighWatermark, ErrorCode> {
-        self.state
-            .with(|state| {
-                state.check_restored()?;
-                state.replica.latest_for_client()
-            })
-            .await
+        self.state.with(|state| state.latest_for_client()).await
     }
 
     /// The log start offset.

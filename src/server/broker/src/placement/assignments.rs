@@ -196,7 +196,7 @@ impl DirectoryReports {
         let Some(registered) = topic.and_then(|topic| topic.partition(id.partition)) else {
             return false;
         };
-        let Some(Hosted::Online(partition)) = snapshot.hosted.get(&id) else {
+        let Some(partition) = snapshot.open_partition(id) else {
             return true;
         };
 

@@ -50,7 +50,7 @@ pub(crate) fn steps_back(
 
     let (is_damaged, repair, completeness) = partition
         .state
-        .with_now(|state| (state.view().is_damaged(), state.repair, state.completeness));
+        .with_now(|state| (state.is_damaged(), state.repair, state.completeness));
     if completeness.has_lost_records() {
         return true;
     }
@@ -92,7 +92,7 @@ pub(crate) fn report(
     let withheld = directory::withheld(partition.directory_id());
     let (reported, is_damaged) = partition
         .state
-        .with_now(|state| (state.reported_directory, state.view().is_damaged()));
+        .with_now(|state| (state.reported_directory, state.is_damaged()));
     let is_reported_already =
         in_metadata == withheld && is_damaged && can_be_deleted(node, directories, registration);
     choose_report(withheld, reported, is_reported_already)

@@ -13,7 +13,7 @@ use milena_types::{DirectoryId, Offset, TopicId, TopicIdPartition, TopicPartitio
 use crate::bad_news::BadNews;
 use crate::log_directories::LogDirectories;
 use crate::log_directories::log_directory::LogDirectory;
-use crate::partition::append::may_use_reserve;
+use crate::partition::admission::may_use_reserve;
 use crate::partition::audit::PartitionStep;
 use crate::partition::condition::Completeness;
 use crate::partition::settings::BrokerSettings;

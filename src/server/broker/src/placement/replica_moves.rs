@@ -575,6 +575,7 @@ impl ReplicaMover {
                     .state
                     .with(|state| {
                         state.show(&new);
+                        state.forget_read_errors();
                         state.replica.high_watermark().offset()
                     })
                     .await;

@@ -18,6 +18,7 @@ use milena_wire::{Records, Str, TOPIC_IDS_SINCE};
 
 use crate::fetch::ahead_tags;
 use crate::partition::Partition;
+use crate::peer_connection::NotConnected;
 use crate::registration::Registration;
 use crate::replication::fetch_order::FetchOrder;
 use crate::replication::follower::{FetchPosition, LeaderAnswer};
@@ -102,8 +103,8 @@ impl LeaderSession {
 pub(crate) enum FetchError {
     #[error("{0}")]
     Rpc(#[from] RpcError),
-    #[error("it has no address for the listener {0}")]
-    NoAddress(String),
+    #[error("{0}")]
+    NotConnected(#[from] NotConnected),
     #[error("it rejected the fetch: {0}")]
     Refused(ErrorCode),
     #[error("it supports only version {0} of Fetch, which has no epoch of the last record")]

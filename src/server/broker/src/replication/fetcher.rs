@@ -25,6 +25,7 @@ use crate::log_directories::LogDirectories;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::partition::fetcher_link::FetcherChanges;
+use crate::peer_connection;
 use crate::recorder::Recorder;
 use crate::registration::Registration;
 use crate::replication::alarm::Alarm;
@@ -479,24 +480,17 @@ async fn connect(
     }
 
     let server = &context.config.server;
-    let listener = server.inter_broker_listener_name.as_str();
-    let snapshot = context.metadata.snapshot().await;
-    let broker = snapshot.image.broker(leader);
-    let endpoint = broker.and_then(|broker| broker.endpoint(listener)).cloned();
-    let endpoint = endpoint.ok_or_else(|| FetchError::NoAddress(listener.to_owned()))?;
-
-    let config = RpcConfig {
-        connect_timeout: server.replication.socket_timeout,
+    let rpc = RpcConfig {
         // the leader may wait for records before it answers
         request_timeout: server.replication.socket_timeout + server.replication.fetch_wait_max,
         lane: Lane::Data,
-        security: context.config.inter_broker.clone(),
         traffic: Some(traffic.clone()),
         ..RpcConfig::new(&format!("broker-{}-fetcher", server.node_id))
     };
 
-    let runtime = &context.runtime;
-    let client = RpcClient::connect_with(runtime, &endpoint.host, endpoint.port, &config).await?;
+    let image = &context.metadata.snapshot().await.image;
+    let client =
+        peer_connection::connect(&context.runtime, &context.config, image, leader, rpc).await?;
     *kept = Some(client.clone());
     Ok(client)
 }

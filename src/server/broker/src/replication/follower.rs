@@ -587,7 +587,7 @@ impl Partition {
         );
 
         let high_watermark = HighWatermark(response.high_watermark);
-        let (is_throttled, was_behind, is_restored) = self
+        let (is_throttled, was_behind, has_all_again) = self
             .change_and_sync(log, |state, log| {
                 // Many answers bring only a high watermark.
                 if received > 0 {
@@ -617,13 +617,17 @@ impl Partition {
                     },
                 );
 
-                let is_restored =
+                let has_all_again =
                     before.has_lost_records() && !state.completeness.has_lost_records();
-                (state.throttled.as_follower, before.is_behind(), is_restored)
+                (
+                    state.throttled.as_follower,
+                    before.is_behind(),
+                    has_all_again,
+                )
             })
             .await;
 
-        if is_restored {
+        if has_all_again {
             // The replica has its lost records again. It cannot join the ISR before that is
             // reported.
             self.services.directory_reports.add(self.id, ());

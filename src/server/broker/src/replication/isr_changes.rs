@@ -23,7 +23,7 @@ use crate::controller::client::ControllerClient;
 use crate::metadata_view::MetadataView;
 use crate::partition::report_queue::ReportQueue;
 use crate::registration::Registration;
-use crate::snapshot::{Hosted, Snapshot};
+use crate::snapshot::Snapshot;
 
 /// The wait after a request with errors, most of which are temporary.
 const RETRY: Duration = Duration::from_millis(50);
@@ -83,7 +83,7 @@ impl IsrChanges {
             };
             has_errors |= outcome.is_err();
 
-            if let Some(Hosted::Online(partition)) = snapshot.hosted.get(&id) {
+            if let Some(partition) = snapshot.open_partition(id) {
                 if outcome.is_err() {
                     partition.services.counters.failed_isr_updates.inc();
                 }

@@ -135,8 +135,19 @@ impl Partition {
                 %error,
                 "a follower's fetch could not be read"
             );
-            if matches!(error, ReadError::Corrupt { .. }) {
-                self.state.with_now(|state| state.repair.follower_blocked());
+            match &error {
+                ReadError::Corrupt { .. } => {
+                    self.state.with_now(|state| state.repair.follower_blocked())
+                }
+                ReadError::Io(error) => {
+                    self.note_read_error(error);
+                    self.state.with_now(|state| {
+                        if state.is_unreadable() {
+                            state.repair.follower_blocked();
+                        }
+                    });
+                }
+                ReadError::OffsetOutOfRange { .. } => {}
             }
             error.code()
         };

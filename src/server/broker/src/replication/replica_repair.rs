@@ -105,7 +105,7 @@ async fn begin_replacement(
             let is_newest = state
                 .reported_directory
                 .is_none_or(|reported| in_metadata == Some(reported));
-            if state.view().is_damaged() && is_newest && state.violation.is_none() {
+            if state.is_damaged() && is_newest && state.violation.is_none() {
                 state.repair = Repair::BeingReplaced;
             }
             state.repair == Repair::BeingReplaced

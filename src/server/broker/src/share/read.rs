@@ -319,6 +319,9 @@ impl Delivery {
             %error,
             "a share fetch could not be read"
         );
+        if let ReadError::Io(error) = error {
+            self.partition.note_read_error(error);
+        }
         error.code()
     }
 }

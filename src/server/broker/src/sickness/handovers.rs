@@ -15,9 +15,8 @@ use milena_probe::sometimes;
 use milena_runtime::{Runtime, Shared};
 use milena_types::{Instant, LeaderEpoch, Offset, TopicIdPartition};
 
-use crate::partition::Partition;
 use crate::partition::holds::Holds;
-use crate::snapshot::{Hosted, Snapshot};
+use crate::snapshot::Snapshot;
 
 /// For how long producers with `acks=1` wait for a handover that does not get ready.
 const HOLD_MAX: Duration = Duration::from_secs(2);
@@ -67,17 +66,17 @@ impl Handovers {
     }
 
     /// Takes the next steps, and returns what the next heartbeat says about them.
-    pub(super) fn advance(&self, snapshot: &Snapshot, now: Instant) -> Vec<Handover> {
+    pub(super) fn advance(&self, snapshot: &Snapshot, now: Instant) -> BTreeSet<Handover> {
         self.attempts.with_now(|attempts| {
             let is_current = |claim: LeaderClaim| {
                 known_epoch(snapshot, claim.id()) <= Some(LeaderEpoch(claim.epoch))
             };
             self.keep(attempts, snapshot, is_current);
 
-            let mut handovers = Vec::new();
+            let mut handovers = BTreeSet::new();
             for (&id, attempt) in attempts {
                 self.advance_one(id, attempt, snapshot, now);
-                handovers.push(attempt.handover);
+                handovers.insert(attempt.handover);
             }
             handovers
         })
@@ -99,7 +98,11 @@ impl Handovers {
         snapshot: &Snapshot,
         now: Instant,
     ) {
-        let is_passed_on = |end| online(snapshot, id).is_none_or(|own| own.has_passed_on(end));
+        let is_passed_on = |end| {
+            snapshot
+                .open_partition(id)
+                .is_none_or(|own| own.has_passed_on(end))
+        };
 
         if attempt.held_since.is_none() && is_passed_on(attempt.awaited) {
             // The hold comes first, or a record could be acknowledged behind the end that is read.
@@ -134,26 +137,21 @@ impl Handovers {
 
     fn release(&self, snapshot: &Snapshot, id: TopicIdPartition) {
         self.holds.set(id, false);
-        if let Some(partition) = online(snapshot, id) {
+        if let Some(partition) = snapshot.open_partition(id) {
             partition.review_produces();
         }
     }
 }
 
-pub(super) fn online(snapshot: &Snapshot, id: TopicIdPartition) -> Option<&Arc<Partition>> {
-    match snapshot.hosted.get(&id) {
-        Some(Hosted::Online(partition)) => Some(partition),
-        _ => None,
-    }
-}
-
 fn lone_end(snapshot: &Snapshot, id: TopicIdPartition) -> Offset {
-    online(snapshot, id).map_or(Offset::ZERO, |partition| partition.lone_end())
+    snapshot
+        .open_partition(id)
+        .map_or(Offset::ZERO, |partition| partition.lone_end())
 }
 
 /// The newest leader epoch of a partition that this broker has applied.
 fn known_epoch(snapshot: &Snapshot, id: TopicIdPartition) -> Option<LeaderEpoch> {
-    if let Some(partition) = online(snapshot, id) {
+    if let Some(partition) = snapshot.open_partition(id) {
         return Some(partition.standing().leader_epoch);
     }
     let registered = snapshot.image.partition(id.topic_id, id.partition)?;

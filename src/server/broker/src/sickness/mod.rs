@@ -7,8 +7,6 @@ mod handovers;
 pub(crate) mod peer_probes;
 mod progress;
 
-use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,15 +24,15 @@ use crate::partition::holds::Holds;
 use crate::recorder::Recorder;
 use crate::registration::Registration;
 use disk_watch::DiskWatch;
-use handovers::{Handovers, online};
+use handovers::Handovers;
 use peer_probes::PeerProbes;
 use progress::Progress;
 
 /// On a sick disk, metadata that has not arrived within this time will not come soon.
 const METADATA_DELAY_MAX: Duration = Duration::from_secs(1);
-/// How many answers a connection gets from metadata that is stuck. A tool that asks once would fail
-/// without one. A client that keeps asking has found that they are wrong.
-const OUTDATED_ANSWERS_MAX: u32 = 3;
+/// Only a connection this new gets answers from metadata that is stuck. A tool that connects and asks
+/// once would fail without them. A client that asks later has found that its leaders are wrong.
+const NEW_CONNECTION: Duration = Duration::from_millis(500);
 
 const READMITTED: &str = "is no longer sidelined";
 const KEEPS_LEADING: &str = "it keeps leading where no follower gets the records that it has \
@@ -52,7 +50,7 @@ const DELAY: Metric = Metric::gauge(
 /// Watches this broker's disks, threads and peers.
 pub(crate) struct SicknessWatch {
     runtime: Runtime,
-    node: NodeId,
+    config: Arc<BrokerConfig>,
     metadata: MetadataView,
     recorder: Recorder,
     directories: LogDirectories,
@@ -63,15 +61,11 @@ pub(crate) struct SicknessWatch {
     /// `None` if the reports are off.
     lane: Option<Shared<Progress>>,
     pub(crate) peers: PeerProbes,
-    /// `min.insync.replicas` in the settings that this broker started with.
-    min_insync_replicas: usize,
     handovers: Handovers,
     /// What the history was last told about this broker.
     recorded: Shared<String>,
     /// A metadata offset of the controller, and when this broker heard of it.
     awaited: Shared<Option<(i64, Instant)>>,
-    /// How often each connection has asked for metadata that was stuck.
-    outdated_answers: Shared<BTreeMap<SocketAddr, u32>>,
 }
 
 impl SicknessWatch {
@@ -94,7 +88,7 @@ impl SicknessWatch {
         let clock = runtime.clock.clone();
         SicknessWatch {
             runtime: runtime.clone(),
-            node: config.server.node_id,
+            config: config.clone(),
             metadata: metadata.clone(),
             recorder: recorder.clone(),
             directories: directories.clone(),
@@ -102,16 +96,9 @@ impl SicknessWatch {
             lane_tasks: Meter::new(move || clock.now()),
             lane: sick_time.map(|sick_time| runtime.shared(Progress::new(sick_time))),
             peers: PeerProbes::new(runtime, config, metadata),
-            min_insync_replicas: config
-                .server
-                .topic_defaults
-                .min_insync_replicas
-                .try_into()
-                .unwrap_or(1),
             handovers: Handovers::new(runtime, holds),
             recorded: runtime.shared(READMITTED.to_owned()),
             awaited: runtime.shared(None),
-            outdated_answers: runtime.shared(BTreeMap::new()),
         }
     }
 
@@ -132,10 +119,11 @@ impl SicknessWatch {
             return None;
         }
 
+        let defaults = &self.config.server.topic_defaults;
         let mut symptoms = Symptoms {
             is_blocked: self.is_blocked(lane).await,
             unreachable: self.peers.unreachable(),
-            min_insync_replicas: self.min_insync_replicas,
+            min_insync_replicas: defaults.min_insync_replicas.try_into().unwrap_or(1),
             acknowledges_alone: Some(true),
             ..Symptoms::default()
         };
@@ -158,15 +146,14 @@ impl SicknessWatch {
 
     /// Follows the controller's answer to a heartbeat.
     pub(crate) async fn follow(&self, verdict: Verdict) {
-        let is_confirmed = verdict.sidelined.iter().any(|sidelined| {
-            sidelined.broker == self.node.get() && sidelined.sickness == Sickness::MissesMetadata
-        });
-        let is_stuck = is_confirmed && self.is_metadata_late();
-
         let sick = [&verdict.sidelined[..], &verdict.restarting[..]].concat();
+        let own = cases_of(self.config.server.node_id, &sick);
+        let is_confirmed = own
+            .iter()
+            .any(|case| case.sickness == Sickness::MissesMetadata);
+        let is_stuck = is_confirmed && self.is_metadata_late();
         self.metadata.publish_sickness(sick, is_stuck);
 
-        let own = self.own_sidelined();
         let ids = own.iter().filter_map(|case| case.directory.map(Uuid));
         let ids = ids.collect();
         self.directories.sidelined.with(|sick| *sick = ids).await;
@@ -182,7 +169,7 @@ impl SicknessWatch {
 
         let snapshot = self.metadata.snapshot_now();
         for claim in &verdict.deposed {
-            if let Some(partition) = online(&snapshot, claim.id()) {
+            if let Some(partition) = snapshot.open_partition(claim.id()) {
                 partition.depose(LeaderEpoch(claim.epoch)).await;
             }
         }
@@ -203,33 +190,17 @@ impl SicknessWatch {
         }
 
         // Our own client always tries another one, and its tools must not take an old ISR for true.
-        if connection
-            .software
-            .get()
-            .is_some_and(|software| software.name == "milena")
-        {
-            return true;
-        }
-
-        self.outdated_answers.with_now(|answers| {
-            let count = answers.entry(connection.peer).or_default();
-            *count += 1;
-            *count > OUTDATED_ANSWERS_MAX
-        })
-    }
-
-    pub(crate) fn disconnected(&self, peer: SocketAddr) {
-        self.outdated_answers
-            .with_now(|answers| answers.remove(&peer));
+        let software = connection.software.get();
+        let is_ours = software.is_some_and(|software| software.name == "milena");
+        is_ours || self.runtime.clock.now().since(connection.opened_at) > NEW_CONNECTION
     }
 
     pub(crate) fn report_metrics(&self, report: &mut Report) {
-        report.add(&SIDELINED, &[], !self.own_sidelined().is_empty());
-        for watch in self
-            .disks
-            .iter()
-            .filter(|watch| !watch.directory.has_failed())
-        {
+        let own = cases_of(self.config.server.node_id, &self.metadata.sidelined());
+        report.add(&SIDELINED, &[], !own.is_empty());
+
+        let watches = self.disks.iter();
+        for watch in watches.filter(|watch| !watch.directory.has_failed()) {
             let labels = [("directory", watch.directory.disk().path())];
             let delay = Duration::from_millis(watch.symptoms().delay_ms);
             report.add(&DELAY, &labels, delay.as_secs_f64());
@@ -243,10 +214,8 @@ impl SicknessWatch {
 
         let mut conditions = Vec::new();
         for broker in snapshot.image.brokers() {
-            let own = sidelined
-                .iter()
-                .filter(|case| case.broker == broker.id.get());
-            let sicknesses = own.map(|case| case.sickness);
+            let own = cases_of(broker.id, &sidelined);
+            let sicknesses = own.iter().map(|case| case.sickness);
             conditions.push(BrokerCondition {
                 broker: broker.id.get(),
                 is_cordoned: snapshot.image.is_cordoned(broker.id) || !broker.takes_partitions(),
@@ -270,12 +239,6 @@ impl SicknessWatch {
             lane.is_hung()
         })
         .await
-    }
-
-    fn own_sidelined(&self) -> Vec<Sidelined> {
-        let mut sidelined = self.metadata.sidelined();
-        sidelined.retain(|sidelined| sidelined.broker == self.node.get());
-        sidelined
     }
 
     fn is_metadata_late(&self) -> bool {
@@ -310,4 +273,9 @@ impl SicknessWatch {
             self.recorder.record_own(kind, None, &what);
         }
     }
+}
+
+fn cases_of(broker: NodeId, all: &[Sidelined]) -> Vec<Sidelined> {
+    let own = all.iter().filter(|case| case.broker == broker.get());
+    own.copied().collect()
 }

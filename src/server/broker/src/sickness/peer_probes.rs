@@ -3,11 +3,11 @@
 //! may be reading old records, or have lost its leaderships. But a probe needs a new connection,
 //! so its failure says nothing against the open ones.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_rpc::{RpcClient, RpcConfig, Traffic};
+use milena_rpc::{RpcConfig, Traffic};
 use milena_runtime::{Lane, Runtime, Shared};
 use milena_types::NodeId;
 use milena_wire::messages::offset_for_leader_epoch_request::{
@@ -16,6 +16,7 @@ use milena_wire::messages::offset_for_leader_epoch_request::{
 
 use crate::broker_config::BrokerConfig;
 use crate::metadata_view::MetadataView;
+use crate::peer_connection;
 
 /// The pause between two attempts to connect.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -30,8 +31,9 @@ pub(crate) struct PeerProbes {
     runtime: Runtime,
     config: Arc<BrokerConfig>,
     metadata: MetadataView,
-    /// For each suspect, whether it counts as unreachable by now.
-    suspects: Shared<BTreeMap<NodeId, bool>>,
+    suspects: Shared<BTreeSet<NodeId>>,
+    /// The suspects whose probes have failed for long enough.
+    unreachable: Shared<BTreeSet<i32>>,
     /// What each fetcher has got from its leader.
     traffic: Shared<Vec<(NodeId, Shared<Traffic>)>>,
 }
@@ -47,7 +49,8 @@ impl PeerProbes {
             config: config.clone(),
             metadata: metadata.clone(),
             traffic: runtime.shared(Vec::new()),
-            suspects: runtime.shared(BTreeMap::new()),
+            suspects: runtime.shared(BTreeSet::new()),
+            unreachable: runtime.shared(BTreeSet::new()),
         }
     }
 
@@ -65,24 +68,14 @@ impl PeerProbes {
             return;
         };
 
-        let add = |suspects: &mut BTreeMap<NodeId, bool>| {
-            let is_new = !suspects.contains_key(&peer);
-            suspects.entry(peer).or_default();
-            is_new
-        };
-        if self.suspects.with(add).await {
+        if self.suspects.with(|all| all.insert(peer)).await {
             let probing = self.clone().probe(peer, fetcher.clone(), sick_time);
             self.runtime.spawn(Lane::Data, "peer-probe", probing);
         }
     }
 
-    pub(super) fn unreachable(&self) -> Vec<i32> {
-        self.suspects.with_now(|suspects| {
-            let unreachable = suspects
-                .iter()
-                .filter(|(_, is_unreachable)| **is_unreachable);
-            unreachable.map(|(peer, _)| peer.get()).collect()
-        })
+    pub(super) fn unreachable(&self) -> BTreeSet<i32> {
+        self.unreachable.with_now(|all| all.clone())
     }
 
     async fn probe(self, peer: NodeId, fetcher: Shared<Traffic>, sick_time: Duration) {
@@ -106,11 +99,12 @@ impl PeerProbes {
 
             failing_for += self.runtime.clock.now().since(began).min(timeout) + RETRY_DELAY;
             if failing_for >= sick_time {
-                self.suspects.with(|all| all.insert(peer, true)).await;
+                self.unreachable.with(|all| all.insert(peer.get())).await;
             }
             self.runtime.sleep(RETRY_DELAY).await;
         }
 
+        self.unreachable.with_now(|all| all.remove(&peer.get()));
         self.suspects.with(|all| all.remove(&peer)).await;
     }
 
@@ -125,21 +119,12 @@ impl PeerProbes {
 
     /// Whether `peer` accepts a connection, lets this broker log in, and answers a large request.
     async fn reaches(&self, peer: NodeId) -> bool {
-        let server = &self.config.server;
-        let snapshot = self.metadata.snapshot().await;
-        let broker = snapshot.image.broker(peer);
-        let listener = server.inter_broker_listener_name.as_str();
-        let Some(endpoint) = broker.and_then(|broker| broker.endpoint(listener)) else {
-            return false;
-        };
-
-        let config = RpcConfig {
+        let rpc = RpcConfig {
             lane: Lane::Data,
-            security: self.config.inter_broker.clone(),
-            ..RpcConfig::new(&format!("broker-{}-fetcher", server.node_id))
+            ..RpcConfig::new(&format!("broker-{}-fetcher", self.config.server.node_id))
         };
-        let connecting =
-            RpcClient::connect_with(&self.runtime, &endpoint.host, endpoint.port, &config);
+        let image = &self.metadata.snapshot().await.image;
+        let connecting = peer_connection::connect(&self.runtime, &self.config, image, peer, rpc);
         let Ok(client) = connecting.await else {
             return false;
         };

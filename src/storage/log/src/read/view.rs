@@ -86,6 +86,12 @@ impl LogView {
             .is_some_and(|range| range.end > self.local_start)
     }
 
+    /// Where the damage ends, if `offset` is known to be damaged.
+    pub fn end_of_damage(&self, offset: Offset) -> Option<Offset> {
+        let mut ranges = self.damaged.ranges().iter();
+        Some(ranges.find(|range| range.contains(&offset))?.end)
+    }
+
     /// The leader epoch of the record at `offset`.
     pub fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
         self.epochs.epoch_at(offset)

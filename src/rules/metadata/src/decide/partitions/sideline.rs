@@ -1,6 +1,8 @@
 //! Takes sick replicas out of their ISRs (`sickness`). No ISR falls below `min.insync.replicas`
 //! here, and each new leader has all records that its predecessor has acknowledged.
 
+use std::collections::BTreeSet;
+
 use milena_probe::{always, sometimes};
 use milena_types::{Instant, NodeId, PartitionIndex, Uuid};
 use milena_wire::messages::partition_change_record::PartitionChangeRecord;
@@ -73,7 +75,7 @@ fn review(
         broker.is_some_and(|broker| sessions.may_be_alive(id, broker.epoch, now))
     };
 
-    let mut wanted = Vec::new();
+    let mut wanted = BTreeSet::new();
     for topic in image.topics() {
         for (&index, partition) in &topic.partitions {
             let change = without_sidelined(image, sidelines, &is_alive, topic, index, partition);
@@ -90,7 +92,7 @@ fn review(
                 };
                 // The request also stands if it is met now. The image does not show that yet, so the
                 // leader would hear only of a withdrawal, and acknowledge records again.
-                wanted.push((leader, claim));
+                wanted.insert((leader, claim));
                 if !sidelines.is_ready(leader, claim) {
                     continue;
                 }
@@ -103,7 +105,7 @@ fn review(
                 .push(MetadataRecord::PartitionChange(record));
         }
     }
-    sidelines.ask_for(wanted, now);
+    sidelines.ask_for(&wanted, now);
 }
 
 /// The change that removes the sickest members of an ISR, if enough better ones remain.

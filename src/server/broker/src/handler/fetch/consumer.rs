@@ -238,6 +238,7 @@ impl Consumer {
                     %error,
                     "a fetch could not be read"
                 );
+                partition.note_read_error(error);
             }
             error.code()
         };

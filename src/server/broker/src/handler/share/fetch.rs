@@ -28,7 +28,7 @@ use crate::share::BatchPlace;
 use crate::share::Session;
 use crate::share::delivery::{Delivery, ShareError};
 use crate::share::read::{Delivered, Demand};
-use crate::snapshot::{Hosted, Snapshot};
+use crate::snapshot::Snapshot;
 use crate::work_budget::WorkBudget;
 
 /// The parameters of a fetch. They do not refer to the memory of the request.
@@ -251,7 +251,7 @@ fn acknowledgements(body: &ShareFetchRequest) -> Acknowledgements<'_> {
 async fn watch(broker: &Broker, snapshot: &Snapshot, fetch: &ShareFetch) -> WaitingRequest {
     let mut watched = Vec::new();
     for id in &fetch.partitions {
-        if let Some(Hosted::Online(partition)) = snapshot.hosted.get(id) {
+        if let Some(partition) = snapshot.open_partition(*id) {
             watched.push(&partition.waiters);
         }
     }
