@@ -248,7 +248,11 @@ impl Excuses {
         let is_asked = self.is_unclean_election_asked || self.plan.knobs.iter().any(allows);
         let is_elected = is_asked && self.elected_uncleanly.contains(&partition.to_string());
 
-        let takes_copy = |hit: Hit| hit.destroys_synced_data() || *hit.harm == DiskHarm::Unmounted;
+        let takes_copy = |hit: Hit| match hit.harm {
+            DiskHarm::Corrupted(path) => !is_hint(path) && affects(path, &partition.to_string()),
+            DiskHarm::Replaced | DiskHarm::Unmounted => true,
+            _ => false,
+        };
         let has_lost_copy = self.plan.nodes > 1 && self.hits().any(takes_copy);
         is_elected || has_lost_copy || self.has_recovered_quorum()
     }
@@ -331,6 +335,21 @@ impl Excuses {
         let mut hits = self.hits_of(node);
         let has_struck = hits.any(|hit| hit.fails() || hit.destroys_synced_data())
             || self.with_stopped_replicas.contains(&node);
+        is_foreseen && has_struck
+    }
+
+    /// Whether a fault has struck `machine` after which an operator repairs a disk and restarts the
+    /// process. All other processes must recover by themselves.
+    pub fn needs_restart(&self, machine: Machine) -> bool {
+        let mut faults = self.plan.faults.iter();
+        let is_foreseen = faults.any(|fault| fault.machine() == machine && fault.needs_restart());
+
+        let has_struck = match machine {
+            Machine::Node(node) => {
+                self.has_failed_disk(node) || self.with_stopped_replicas.contains(&node)
+            }
+            _ => self.explains_end_of_instance(machine),
+        };
         is_foreseen && has_struck
     }
 
@@ -420,10 +439,18 @@ impl Excuses {
     pub fn explains_damage(&self, node: u16, name: &str) -> bool {
         self.hits().any(|hit| match hit.harm {
             DiskHarm::Corrupted(path) if is_hint(path) => false,
-            DiskHarm::Corrupted(path) => affects(path, name),
-            DiskHarm::DroppedWrites(path) => hit.node == node && affects(path, name),
+            DiskHarm::Corrupted(path) if path.is_empty() || log_with(path) == Some(name) => true,
+            DiskHarm::Corrupted(path) | DiskHarm::DroppedWrites(path) => {
+                hit.node == node && affects(path, name)
+            }
             _ => false,
         })
+    }
+
+    /// Whether that process of `node` may find that reads of a log keep failing.
+    pub fn explains_unreadable_log(&self, node: u16, process: u64) -> bool {
+        let mut hits = self.hits_of(node);
+        hits.any(|hit| hit.lasts() || (*hit.harm == DiskHarm::Failed && hit.process == process))
     }
 
     /// Whether `node` may be unable to open its log `name`. What a failed operation has left behind
@@ -658,6 +685,30 @@ mod tests {
 
         assert!(excuses.explains_end(0, 1, GaveUp::Running));
         assert!(!excuses.explains_end(0, 2, GaveUp::Running));
+    }
+
+    #[test]
+    fn only_a_node_whose_disk_has_failed_is_restarted() {
+        let fault = "kind=file-fault file=segment op=write harm=eio times=1";
+        let lines = format!("topic\nfault at_us=1 node=0 {fault}\nfault at_us=1 node=1 {fault}");
+        let mut excuses = planned(3, &lines);
+        strike(&mut excuses, 1, of_disk(DiskHarm::Failed));
+
+        assert!(!excuses.needs_restart(Machine::Node(0)));
+        assert!(excuses.needs_restart(Machine::Node(1)));
+    }
+
+    #[test]
+    fn a_corrupted_journal_explains_damage_only_on_its_own_node() {
+        let mut excuses = planned(3, "topic");
+        strike(
+            &mut excuses,
+            0,
+            of_disk(DiskHarm::Corrupted(".milena-journal".to_owned())),
+        );
+
+        assert!(excuses.explains_damage(0, "t0-0"));
+        assert!(!excuses.explains_damage(1, "t0-0"));
     }
 
     #[test]

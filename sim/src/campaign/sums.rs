@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::fault::FAMILIES;
+use crate::oracle::Extent;
 use crate::plan::Machine;
 use crate::run::Outcome;
 
@@ -15,7 +16,27 @@ pub(crate) const JUDGED: &str = "records judged to the end";
 /// What the sums of the others begin with. The reason follows.
 pub(crate) const UNJUDGED: &str = "records not judged: ";
 
-/// The sums of one run by name.
+/// The sums of what the checks have covered in one run.
+pub(super) fn sums_of_extent(extent: &Extent) -> BTreeMap<String, u64> {
+    let sums = [
+        (ACKNOWLEDGED, extent.records.all),
+        (JUDGED_AT_FIRST, extent.records.judged_at_first),
+        (JUDGED, extent.records.judged()),
+        ("partitions that the model has forgotten", extent.forgotten),
+        ("losses that the model has followed", extent.rewinds),
+    ];
+
+    let mut all = BTreeMap::from(sums.map(|(name, count)| (name.to_owned(), count)));
+    for (reason, count) in &extent.records.unjudged {
+        all.insert(format!("{UNJUDGED}{}", reason.name()), *count);
+    }
+    for ((call, result), count) in &extent.between_nodes {
+        all.insert(format!("between nodes: {call}: {result}"), *count);
+    }
+    all
+}
+
+/// The other sums of one run by name.
 pub(super) fn sums(outcome: &Outcome) -> BTreeMap<String, u64> {
     let result = &outcome.result;
     let counts = &outcome.counts;
@@ -26,11 +47,6 @@ pub(super) fn sums(outcome: &Outcome) -> BTreeMap<String, u64> {
     let sums: &[(&str, u64)] = &[
         ("records sent", counts.sent),
         ("records acknowledged", counts.acknowledged),
-        (ACKNOWLEDGED, counts.of_all_clients.all),
-        (JUDGED_AT_FIRST, counts.of_all_clients.judged_at_first),
-        (JUDGED, counts.of_all_clients.judged()),
-        ("partitions that the model has forgotten", counts.forgotten),
-        ("losses that the model has followed", counts.rewinds),
         ("records failed", counts.failed),
         ("records read", counts.read),
         ("fetches answered", counts.fetches),
@@ -99,14 +115,8 @@ pub(super) fn sums(outcome: &Outcome) -> BTreeMap<String, u64> {
         .iter()
         .map(|(name, count)| ((*name).to_owned(), *count))
         .collect();
-    for (reason, count) in &counts.of_all_clients.unjudged {
-        all.insert(format!("{UNJUDGED}{}", reason.name()), *count);
-    }
     for (what, count) in &counts.did {
         all.insert(format!("did: {what}"), *count);
-    }
-    for ((call, result), count) in &counts.between_nodes {
-        all.insert(format!("between nodes: {call}: {result}"), *count);
     }
     for (oracle, count) in &counts.looks {
         all.insert(format!("looks: {oracle}"), *count);

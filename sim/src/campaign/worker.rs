@@ -7,8 +7,9 @@ use std::time::Duration;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde::{Deserialize, Serialize};
 
+use super::sums::sums_of_extent;
 use super::{Report, Request};
-use crate::run::{How, execute_past_failure, execute_until};
+use crate::run::{How, examine, examine_until};
 
 /// The address space of a worker in bytes. A run that needs more has failed.
 const MEMORY_MAX: u64 = 4 << 30;
@@ -96,22 +97,26 @@ fn carry_out(order: &Order) -> Answer {
     };
 
     let execute = |plan| match order.end {
-        None if order.goes_on => execute_past_failure(plan, &how),
-        end => execute_until(plan, &how, end.unwrap_or(Duration::MAX)),
+        None if order.goes_on => examine(plan, &how),
+        end => examine_until(plan, &how, end.unwrap_or(Duration::MAX)),
     };
 
-    let outcome = execute(plan);
+    let examined = execute(plan);
+    let outcome = &examined.outcome;
     let mut is_equal = true;
     if request.twice {
         let again = execute(outcome.plan.clone());
-        is_equal = again.result == outcome.result && again.counts == outcome.counts;
+        is_equal = again.outcome.result == outcome.result
+            && again.outcome.counts == outcome.counts
+            && again.extent == examined.extent
+            && again.further_failures == examined.further_failures;
     }
 
-    let report = Report {
-        focus: request.focus(),
-        ..Report::of(&outcome, is_equal)
-    };
-    let failures = outcome.result.further_failures.iter();
+    let mut report = Report::of(outcome, is_equal);
+    report.focus = request.focus();
+    report.sums.extend(sums_of_extent(&examined.extent));
+
+    let failures = examined.further_failures.iter();
     let further = Vec::from_iter(failures.map(|failure| FurtherFailure {
         rule: failure.rule().to_owned(),
         message: failure.to_string(),

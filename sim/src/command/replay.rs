@@ -15,7 +15,7 @@ use super::{Problem, commit, program};
 use crate::campaign::{self, Report};
 use crate::plan::drills::COMPARED;
 use crate::plan_file::SavedPlan;
-use crate::run::{How, Outcome, execute_past_failure};
+use crate::run::{How, Outcome, examine};
 use crate::scenario::{self, Scenario};
 use crate::view::{
     About, Explanation, Filter, LINE_HEADER, Layer, LogLevels, MESSAGE_CHARS_MAX, Story, Telling,
@@ -156,6 +156,7 @@ struct Replayed<'a> {
     /// The plan or the scenario.
     text: String,
     result: &'a RunResult,
+    further_failures: &'a [Failure],
     /// Lines about the whole run.
     totals: Vec<String>,
     has_passed: bool,
@@ -254,10 +255,12 @@ fn replay_plan(replay: &Replay, saved: SavedPlan) -> Result<bool, Problem> {
         record: true,
         log: Some(Level::TRACE),
     };
-    let outcome = execute_past_failure(saved.plan, &how);
+    let examined = examine(saved.plan, &how);
+    let outcome = examined.outcome;
     let replayed = Replayed {
         text: outcome.plan.to_string(),
         result: &outcome.result,
+        further_failures: &examined.further_failures,
         totals: totals(&outcome),
         has_passed: outcome.result.failure.is_none(),
     };
@@ -291,6 +294,7 @@ fn replay_scenario(
     let replayed = Replayed {
         text: text.clone(),
         result: &played.result,
+        further_failures: &[],
         totals: vec![format!("{} commands", played.said.len())],
         has_passed: differences.is_empty(),
     };
@@ -440,7 +444,7 @@ fn footer(
     options: &str,
     out: &mut impl Write,
 ) -> std::io::Result<()> {
-    for failure in &run.result.further_failures {
+    for failure in run.further_failures {
         let message = brief(&failure.to_string(), MESSAGE_CHARS_MAX);
         writeln!(out, "and then {message}")?;
     }

@@ -1,7 +1,7 @@
 //! The faults that choose their own moment inside a node, and nodes with several cores.
 
 use milena_sim::cluster::{CallResult, NodeCall};
-use milena_sim::run::Outcome;
+use milena_sim::run::{How, Outcome, examine};
 use milena_wire::ApiKey;
 
 use crate::support::{passes, passes_twice, plan, recorded};
@@ -72,12 +72,15 @@ fn a_fault_strikes_during_a_rare_call_between_nodes() {
         );
     }
 
-    let outcome = passes(plan(&lines), &["mid-call"]);
+    let examined = examine(plan(&lines), &How::default());
+    assert_eq!(examined.outcome.rule(), None);
+    assert!(examined.outcome.counts.did.contains_key("mid-call"));
+
     let call = NodeCall {
         api,
         is_to_controller: true,
     };
-    let results = &outcome.counts.between_nodes;
+    let results = &examined.extent.between_nodes;
     assert!(results.contains_key(&(call, CallResult::Unanswered)));
     assert!(results.contains_key(&(call, CallResult::Success)));
 }

@@ -80,7 +80,7 @@ pub use net::{CONNECT_TIMEOUT_NS, Frame, SEND_FILE_CHUNK, Side, Tap};
 pub use node::{Node, start};
 pub use objects::{Bucket, STORE_CALL, STORE_TIMEOUT};
 pub use options::{Options, WINDOW};
-pub use run::{RunResult, run, run_with};
+pub use run::{RunResult, run, run_past_failure, run_with};
 pub use shuffled::block_on;
 pub use state::buckets::{StoreChange, StoreFaults, StoreStats};
 pub use state::machine::{NodeStats, Start};

@@ -16,9 +16,6 @@ pub struct Options {
     pub limit: Duration,
     /// The run fails after this many polls, since a task must be in a loop.
     pub polls_max: u64,
-    /// For how many polls the run goes on after an oracle has failed it, to see which other rules
-    /// break. Nothing else in its result depends on this.
-    pub polls_after_failure: u64,
     /// Whether to keep the list of events. The hash is the same either way.
     pub record: bool,
     /// Whether `buggify!` sites may fire.
@@ -39,7 +36,6 @@ impl Options {
             seed,
             limit,
             polls_max: 100_000_000,
-            polls_after_failure: 0,
             record: false,
             buggify: true,
             interleave: Ratio::new(1, 4),

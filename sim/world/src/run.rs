@@ -45,11 +45,8 @@ pub struct RunResult<T = ()> {
     pub net: NetStats,
     /// What happened to all nodes.
     pub nodes: NodeStats,
-    /// Why it failed, if it did. All other fields but the next tell of the run up to this failure.
+    /// Why it failed, if it did. All other fields tell of the run up to this failure.
     pub failure: Option<Failure>,
-    /// The first failure of each other rule that broke in the same turn, or within
-    /// [`Options::polls_after_failure`].
-    pub further_failures: Vec<Failure>,
     /// All events, if they were recorded.
     pub trace: Vec<Event>,
 }
@@ -86,6 +83,22 @@ where
     F: FnOnce(World) -> Fut + Send + 'static,
     Fut: Future<Output = T> + 'static,
 {
+    let (result, _) = run_past_failure(options, 0, driver);
+    result
+}
+
+/// As [`run_with`], but a run that an oracle has failed goes on for so many `polls`. That changes
+/// nothing in its result. Also returns the first failure of each other rule.
+pub fn run_past_failure<T, F, Fut>(
+    options: Options,
+    polls: u64,
+    driver: F,
+) -> (RunResult<T>, Vec<Failure>)
+where
+    T: Send + 'static,
+    F: FnOnce(World) -> Fut + Send + 'static,
+    Fut: Future<Output = T> + 'static,
+{
     let schedule = derive(options.seed, Salt::Schedule.name(), "");
     let thread_name = format!("sim-{}", options.seed);
     executor::run(thread_name, schedule, move || async move {
@@ -101,16 +114,16 @@ where
         let value = (&mut driver).await;
 
         let has_work_left = value.is_none();
-        let mut result = take_result(&world, value);
-        if has_work_left && go_on(&world) {
+        let result = take_result(&world, value);
+        if has_work_left && go_on(&world, polls) {
             (&mut driver).await;
         }
-        result.further_failures = world.lock().further_failures.clone();
+        let further_failures = world.lock().further_failures.clone();
 
         drop(driver);
         world.end();
         hook::remove();
-        result
+        (result, further_failures)
     })
 }
 
@@ -132,15 +145,13 @@ fn take_result<T>(world: &World, value: Option<T>) -> RunResult<T> {
         net: state.net.stats.clone(),
         nodes: state.node_stats(),
         failure: state.failure.clone(),
-        further_failures: Vec::new(),
         trace: state.trace.take_list(),
     }
 }
 
-/// Lets the tasks of a failed run go on. False if its options or its failure do not allow that.
-fn go_on(world: &World) -> bool {
+/// Lets the tasks of a failed run go on for so many `polls`. False if that is not possible.
+fn go_on(world: &World, polls: u64) -> bool {
     let mut state = world.lock();
-    let polls = state.options.polls_after_failure;
     if polls == 0 || state.failures().any(Failure::is_final) {
         return false;
     }

@@ -62,8 +62,8 @@ impl World {
         }
     }
 
-    /// Fails the run: `oracle` names the broken rule. The run ends, unless it has
-    /// [`Options::polls_after_failure`].
+    /// Fails the run: `oracle` names the broken rule. The run ends, unless
+    /// [`crate::run_past_failure`] has started it.
     pub fn fail(&self, oracle: &'static str, message: impl Display) {
         let at = self.now();
         self.lock().fail(Failure::Oracle {
@@ -71,6 +71,12 @@ impl World {
             message: message.to_string(),
             at,
         });
+    }
+
+    /// From now on a failure is only in the result, and not in the events or the hash. It is for a
+    /// last verdict on what differs from run to run, such as [`crate::cpu_times`].
+    pub fn keep_failures_out_of_trace(&self) {
+        self.lock().traces_failures = false;
     }
 
     /// Runs `keep` if the run goes on after its first failure, at the moment when its result is taken.

@@ -11,7 +11,8 @@ pub(super) const SCALE: u64 = 10;
 /// Trees get deeper and buffers double, so a cost may exceed its proportion by this factor.
 const TOLERANCE: u64 = 2;
 
-/// The units of work, each with the amount that counts as noise in one request.
+/// The units of work, each with the amount that counts as noise in one request. Each node has its
+/// own timers, such as the one that frees its journal, so the noise is that of one node.
 const WORK: [(&str, u64); 3] = [
     ("allocated bytes", 8 << 10),
     ("bytes read", 16 << 10),
@@ -70,9 +71,9 @@ impl Costs {
 
     /// Checks the cost of a request against that beside the small history. `percent` is the size
     /// of its response, compared with the one there.
-    pub(super) fn is_flat(&self, small: &Costs, percent: u64) -> Result<(), String> {
+    pub(super) fn is_flat(&self, small: &Costs, percent: u64, nodes: u64) -> Result<(), String> {
         self.check(small, |_, unit, small| {
-            TOLERANCE * small * percent / 100 + WORK[unit].1
+            TOLERANCE * small * percent / 100 + WORK[unit].1 * nodes
         })
     }
 
@@ -226,8 +227,8 @@ mod tests {
 
     #[test]
     fn a_request_may_cost_more_only_if_its_response_has_grown() {
-        assert_eq!(megabytes(10).is_flat(&megabytes(1), 1_000), Ok(()));
-        let excess = megabytes(10).is_flat(&megabytes(1), 100).unwrap_err();
+        assert_eq!(megabytes(10).is_flat(&megabytes(1), 1_000, 3), Ok(()));
+        let excess = megabytes(10).is_flat(&megabytes(1), 100, 3).unwrap_err();
         assert!(excess.contains("`task`"), "{excess}");
     }
 

@@ -26,6 +26,7 @@ const FAILOVER: &str = "a failover";
 struct Sample {
     costs: Costs,
     response_bytes: u64,
+    nodes: u64,
 }
 
 /// What the nodes hold at one size of the history, and what it costs them to recover it.
@@ -147,6 +148,7 @@ async fn sample(nodes: &Nodes, users: &Users, step: Step) -> Fallible<Sample> {
     Ok(Sample {
         costs: nodes.costs().since(&before),
         response_bytes,
+        nodes: nodes.cluster.plan().nodes as u64,
     })
 }
 
@@ -167,6 +169,7 @@ impl Sample {
 
     fn is_flat(&self, small: &Sample) -> Result<(), String> {
         let percent = self.response_bytes * 100 / small.response_bytes.max(1);
-        self.costs.is_flat(&small.costs, percent.max(100))
+        self.costs
+            .is_flat(&small.costs, percent.max(100), self.nodes)
     }
 }

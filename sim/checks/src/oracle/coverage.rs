@@ -5,6 +5,22 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use milena_types::{Offset, TopicIdPartition};
 
+use crate::cluster::{CallResult, NodeCall};
+
+/// How much of a run the checks have covered.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct Extent {
+    /// The records that were acknowledged to all clients, and how many of them were judged.
+    pub records: Acknowledged,
+    /// Partitions that the model has stopped following.
+    pub forgotten: u64,
+    /// Losses of committed records that had an excuse, and after which the model has gone on.
+    pub rewinds: u64,
+    /// How often each kind of request between nodes has had each result.
+    pub between_nodes: BTreeMap<(NodeCall, CallResult), u64>,
+}
+
 /// Why the checks do not judge a record.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Unjudged {

@@ -3,7 +3,7 @@
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use milena_broker::{CoordinatorStep, Leadership, LogDelay};
@@ -15,7 +15,7 @@ use milena_wire::metadata_record::MetadataRecord;
 use milena_world::{Node, World};
 
 use super::cause::logs::batches;
-use super::coverage::{Acknowledged, Coverage, Unjudged};
+use super::coverage::{Coverage, Extent, Unjudged};
 use super::model::{Kafka, Verdicts};
 use super::progress::turns::Turns;
 use super::state::contained::BrokenStep;
@@ -25,7 +25,7 @@ use super::state::{AUDIT, Audit};
 use super::storage::acknowledged_lost;
 use super::topic::settings_asked;
 use super::{ORACLES, Oracle, Rule};
-use crate::cluster::{CallResult, Cluster, CoordinatorAudit, NodeCall};
+use crate::cluster::{Cluster, CoordinatorAudit};
 use crate::excuses::{Circumstance, CurrentExcuses, Excuses, METADATA_LOG, log_in};
 use crate::facts::note_observation;
 use crate::observation::{Observation, Observer, OfCompanion, OfMetadata, Reply, Rot, Stall};
@@ -38,12 +38,6 @@ pub struct Counts {
     pub sent: u64,
     /// Records acknowledged.
     pub acknowledged: u64,
-    /// Records acknowledged to all clients, and how many of them were judged.
-    pub of_all_clients: Acknowledged,
-    /// Partitions that the model has stopped following.
-    pub forgotten: u64,
-    /// Losses of committed records that had an excuse, and after which the model has gone on.
-    pub rewinds: u64,
     /// Records that failed.
     pub failed: u64,
     /// Records read.
@@ -75,8 +69,6 @@ pub struct Counts {
     pub least_explained: Option<Stall>,
     /// Operations of clients.
     pub did: BTreeMap<&'static str, u64>,
-    /// How often each kind of request between nodes has had each result.
-    pub between_nodes: BTreeMap<(NodeCall, CallResult), u64>,
     /// How many observations each oracle checked.
     pub looks: BTreeMap<&'static str, u64>,
     /// Rules that were broken while another one was tested.
@@ -129,6 +121,7 @@ struct State {
     excuses: Arc<Excuses>,
     damage: Damage,
     coverage: Coverage,
+    extent: Arc<Mutex<Extent>>,
     /// How many forgotten partitions are counted.
     forgotten: usize,
     /// The logs that `buggify!` sites have held up since they were last taken.
@@ -160,6 +153,7 @@ impl Judge {
             excuses: Arc::new(Excuses::none(plan)),
             damage: Damage::Tolerated,
             coverage: Coverage::default(),
+            extent: Arc::default(),
             forgotten: 0,
             delayed_logs: Vec::new(),
             turns: Turns::default(),
@@ -174,8 +168,14 @@ impl Judge {
         }
     }
 
+    /// The same judge, which adds what it covers to `extent`.
+    pub(crate) fn measuring(self, extent: &Arc<Mutex<Extent>>) -> Judge {
+        self.with(|state| state.extent = extent.clone());
+        self
+    }
+
     fn with<T>(&self, act: impl FnOnce(&mut State) -> T) -> T {
-        act(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
+        act(&mut locked(&self.state))
     }
 
     /// Lets `topic` lose committed records, since a script gives up that promise.
@@ -265,7 +265,7 @@ impl Judge {
                     step,
                     written: &written,
                 };
-                let mut counts = judge.counts.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut counts = locked(&judge.counts);
                 let time = judge.world.now();
                 let broken = judge.with(|state| state.audit(&audit, time, &mut counts));
                 for (rule, message) in broken {
@@ -279,9 +279,9 @@ impl Judge {
 
     /// Takes the result of a [direct](super::direct) check.
     pub(crate) fn check(&self, rule: &Rule, result: Result<(), String>) {
-        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = locked(&self.counts);
         let broken = self.with(|state| {
-            state.update_excuses(&mut counts);
+            state.update_excuses();
             let holds = rule.holds_in(state.damage);
             holds.then(|| counts.count_check(rule, result, state.only.as_deref()))?
         });
@@ -308,8 +308,8 @@ impl Judge {
 
     /// Counts what became of the requests between the nodes of `cluster`.
     pub(crate) fn count_node_calls(&self, cluster: &Cluster) {
-        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
-        counts.between_nodes = cluster.node_calls.results();
+        let results = cluster.node_calls.results();
+        self.with(|state| locked(&state.extent).between_nodes = results);
     }
 
     /// Takes an observation made on `node`.
@@ -317,7 +317,7 @@ impl Judge {
         if seen.is_traced() {
             note_observation(node, seen);
         }
-        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = locked(&self.counts);
         counts.count(seen);
         let broken = self.with(|state| state.observe(node, seen, &mut counts));
         drop(counts);
@@ -333,8 +333,7 @@ impl Observer for Judge {
     }
 
     fn count_records(&self, node: &Node, reply: &Reply) {
-        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
-        self.with(|state| state.count_records(node, reply, &mut counts));
+        self.with(|state| state.count_records(node, reply));
     }
 }
 
@@ -354,11 +353,11 @@ impl State {
         self.turns.audit(audit);
 
         self.note_unclean_elections(audit);
-        self.update_excuses(counts);
+        self.update_excuses();
 
         let mut verdicts = Verdicts::default();
         self.model.audit(audit, time, &mut verdicts);
-        self.review_coverage(counts);
+        self.review_coverage();
         let mut broken = self.count(verdicts, counts);
 
         let log = audit.state.downcast_ref::<Log>();
@@ -401,7 +400,7 @@ impl State {
         {
             self.note(Circumstance::UncleanElectionAsked);
         }
-        self.update_excuses(counts);
+        self.update_excuses();
 
         let mut verdicts = Verdicts::default();
         self.model.observe(node.index(), seen, &mut verdicts);
@@ -464,7 +463,7 @@ impl State {
     }
 
     /// Tells all oracles of the facts that are new.
-    fn update_excuses(&mut self, counts: &mut Counts) {
+    fn update_excuses(&mut self) {
         let newest = self.current_excuses.as_ref().map(CurrentExcuses::now);
         let Some(excuses) = newest.filter(|newest| !Arc::ptr_eq(newest, &self.excuses)) else {
             return;
@@ -476,26 +475,27 @@ impl State {
         }
         self.damage = excuses.damage();
         self.excuses = excuses;
-        self.review_coverage(counts);
+        self.review_coverage();
     }
 
     /// Counts what the model has stopped judging.
-    fn review_coverage(&mut self, counts: &mut Counts) {
+    fn review_coverage(&mut self) {
+        let extent = &mut *locked(&self.extent);
         for (id, first) in self.model.take_losses() {
-            counts.rewinds += 1;
-            self.coverage.lose(id, first, &mut counts.of_all_clients);
+            extent.rewinds += 1;
+            self.coverage.lose(id, first, &mut extent.records);
         }
 
         let before = std::mem::replace(&mut self.forgotten, self.model.forgotten());
         if self.forgotten > before {
-            counts.forgotten += (self.forgotten - before) as u64;
+            extent.forgotten += (self.forgotten - before) as u64;
             let unjudged = |id| self.model.why_unjudged(id);
-            self.coverage.review(unjudged, &mut counts.of_all_clients);
+            self.coverage.review(unjudged, &mut extent.records);
         }
     }
 
-    fn count_records(&mut self, node: &Node, reply: &Reply, counts: &mut Counts) -> Option<()> {
-        self.update_excuses(counts);
+    fn count_records(&mut self, node: &Node, reply: &Reply) -> Option<()> {
+        self.update_excuses();
         let request = reply.call.request::<ProduceRequest>()?;
         let response = reply.response::<ProduceRequest>()?;
 
@@ -513,7 +513,7 @@ impl State {
                     .why_unjudged(id)
                     .or(is_outdated.then_some(Unjudged::Lost));
                 self.coverage
-                    .add(batch, records, unjudged, &mut counts.of_all_clients);
+                    .add(batch, records, unjudged, &mut locked(&self.extent).records);
             }
         }
         Some(())
@@ -529,6 +529,11 @@ fn log_of(seen: &Observation) -> Option<String> {
         }
         _ => seen.tp().map(|tp| tp.to_string()),
     }
+}
+
+/// A run that has panicked still reports what it has counted.
+pub(crate) fn locked<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Counts {

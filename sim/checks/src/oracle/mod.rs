@@ -29,7 +29,8 @@ mod topic;
 mod transaction;
 mod trimmed;
 
-pub use coverage::{Acknowledged, Unjudged};
+pub use coverage::{Acknowledged, Extent, Unjudged};
+pub(crate) use judge::locked;
 pub use judge::{Counts, Judge};
 pub(crate) use model::deliveries::STUCK_RECORD;
 pub use rule::{ALWAYS, Rule, UNLESS_CORRUPTED, UNLESS_DISKS_LOST, WITHIN_PROMISES};

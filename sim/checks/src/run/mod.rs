@@ -22,16 +22,16 @@ mod timed_lines;
 mod transactions;
 mod wait;
 
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use milena_sim_cluster::run::{options_of, rule_of};
 use milena_sim_sites::{Drill, Starter, Watch};
-use milena_world::{Options, RunResult, World, run_with};
+use milena_world::{Failure, Options, RunResult, World, run_past_failure};
 
 use crate::lifetime;
 use crate::logs::keep_logs;
-use crate::oracle::{Counts, Judge};
+use crate::oracle::{Counts, Extent, Judge, locked};
 use crate::plan::Plan;
 use crate::workload::add_omitted_numbers;
 pub use judged::{start_judged, watch_with_model};
@@ -69,6 +69,17 @@ impl Outcome {
     }
 }
 
+/// The result of a plan, with more that the run has shown.
+#[non_exhaustive]
+pub struct Examination {
+    /// The run up to its first failure.
+    pub outcome: Outcome,
+    /// How much of that the checks have covered.
+    pub extent: Extent,
+    /// The first failure of each other rule.
+    pub further_failures: Vec<Failure>,
+}
+
 /// Runs `plan` on its own thread.
 pub fn execute(plan: Plan, how: &How) -> Outcome {
     execute_until(plan, how, Duration::MAX)
@@ -77,65 +88,86 @@ pub fn execute(plan: Plan, how: &How) -> Outcome {
 /// As [`execute`], but a run that lasts until the virtual time `end` fails there with `time-limit`.
 /// Its events until then are those of the whole run.
 pub fn execute_until(plan: Plan, how: &How, end: Duration) -> Outcome {
+    examine_until(plan, how, end).outcome
+}
+
+/// As [`execute_until`], with all that the run has shown.
+pub fn examine_until(plan: Plan, how: &How, end: Duration) -> Examination {
     let mut options = options_of(&plan, how.record);
     options.limit = options.limit.min(end);
-    execute_in(options, plan, how)
+    examine_in(options, 0, plan, how)
 }
 
 /// As [`execute`], but a run that has broken a rule goes on for a while, to see which other rules
-/// break. The outcome differs only in [`RunResult::further_failures`].
-pub fn execute_past_failure(plan: Plan, how: &How) -> Outcome {
-    let options = Options {
-        polls_after_failure: POLLS_AFTER_FAILURE,
-        ..options_of(&plan, how.record)
-    };
-    execute_in(options, plan, how)
+/// break. Its outcome is the same.
+pub fn examine(plan: Plan, how: &How) -> Examination {
+    let options = options_of(&plan, how.record);
+    examine_in(options, POLLS_AFTER_FAILURE, plan, how)
 }
 
-fn execute_in(options: Options, mut plan: Plan, how: &How) -> Outcome {
+fn examine_in(
+    options: Options,
+    polls_after_failure: u64,
+    mut plan: Plan,
+    how: &How,
+) -> Examination {
     plan.acts.iter_mut().for_each(add_omitted_numbers);
 
-    let counts = Arc::new(Mutex::new(Counts::default()));
-    let counts_at_failure = Arc::new(OnceLock::new());
-    let result = {
+    let tallies = Tallies::default();
+    let at_failure = Arc::new(OnceLock::new());
+    let (result, further_failures) = {
         let plan = plan.clone();
         let how = how.clone();
-        let counts = counts.clone();
-        let kept = counts_at_failure.clone();
-        run_with(options, move |world| {
-            let so_far = counts.clone();
-            world.before_going_on(move || drop(kept.set(copy_of(&so_far))));
-            drive(world, plan, how, counts)
+        let tallies = tallies.clone();
+        let kept = at_failure.clone();
+        run_past_failure(options, polls_after_failure, move |world| {
+            let so_far = tallies.clone();
+            world.before_going_on(move || drop(kept.set(so_far.read())));
+            drive(world, plan, how, tallies)
         })
     };
 
-    let counts = counts_at_failure.get_or_init(|| copy_of(&counts)).clone();
-    Outcome {
-        plan,
-        result,
-        counts,
+    let (counts, extent) = at_failure.get_or_init(|| tallies.read()).clone();
+    Examination {
+        outcome: Outcome {
+            plan,
+            result,
+            counts,
+        },
+        extent,
+        further_failures,
     }
 }
 
-fn copy_of(counts: &Mutex<Counts>) -> Counts {
-    counts
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner)
-        .clone()
+/// What all judges of a run count together.
+#[derive(Clone, Default)]
+struct Tallies {
+    counts: Arc<Mutex<Counts>>,
+    extent: Arc<Mutex<Extent>>,
+}
+
+impl Tallies {
+    fn new_judge(&self, world: &World, plan: &Plan, how: &How) -> Judge {
+        Judge::new(world, plan, how.only.as_deref(), &self.counts).measuring(&self.extent)
+    }
+
+    fn read(&self) -> (Counts, Extent) {
+        (locked(&self.counts).clone(), locked(&self.extent).clone())
+    }
 }
 
 /// The driver of the world in which `plan` runs.
-async fn drive(world: World, plan: Plan, how: How, counts: Arc<Mutex<Counts>>) {
+async fn drive(world: World, plan: Plan, how: How, tallies: Tallies) {
     // A log line costs its node memory, so it would change what a lifetime counts.
     let level = how.log.filter(|_| !plan.is_lifetime());
     let _kept = level.map(|level| keep_logs(&world, level));
-    let watch = watch_of_drill(how.clone(), counts.clone());
-    let starter = starter(how.clone(), counts.clone());
+    let watch = watch_of_drill(how.clone(), tallies.counts.clone());
+    let starter = starter(how.clone(), tallies.clone());
     if let Some(drill) = Drill::of(&plan) {
         return drill.run_judged(world, plan, watch, starter).await;
     }
 
-    let judge = Judge::new(&world, &plan, how.only.as_deref(), &counts);
+    let judge = tallies.new_judge(&world, &plan, &how);
     if plan.is_lifetime() {
         return lifetime::run(&world, &plan, judge).await;
     }
@@ -143,9 +175,9 @@ async fn drive(world: World, plan: Plan, how: How, counts: Arc<Mutex<Counts>>) {
 }
 
 /// Gives each further cluster of a run its own judge.
-fn starter(how: How, counts: Arc<Mutex<Counts>>) -> Starter {
+fn starter(how: How, tallies: Tallies) -> Starter {
     Box::new(move |cluster| {
-        let judge = Judge::new(&cluster.world, cluster.plan(), how.only.as_deref(), &counts);
+        let judge = tallies.new_judge(&cluster.world, cluster.plan(), &how);
         start_judged(cluster, judge);
     })
 }
@@ -153,10 +185,7 @@ fn starter(how: How, counts: Arc<Mutex<Counts>>) -> Starter {
 fn watch_of_drill(how: How, counts: Arc<Mutex<Counts>>) -> Watch {
     Watch {
         only: how.only,
-        count: Box::new(move |what| {
-            let mut counts = counts.lock().unwrap_or_else(PoisonError::into_inner);
-            *counts.did.entry(what).or_default() += 1;
-        }),
+        count: Box::new(move |what| *locked(&counts).did.entry(what).or_default() += 1),
     }
 }
 
@@ -170,9 +199,9 @@ mod tests {
     /// Whether the world is freed after the run of a small plan with `line`.
     fn is_freed_after(line: &str) -> bool {
         let plan: Plan = format!("{START}\n{line}\n").parse().unwrap();
-        let result = run_with(options_of(&plan, false), move |world| async move {
+        let result = milena_world::run_with(options_of(&plan, false), move |world| async move {
             let weak = world.downgrade();
-            drive(world, plan, How::default(), Arc::default()).await;
+            drive(world, plan, How::default(), Tallies::default()).await;
             weak
         });
 
@@ -190,9 +219,10 @@ mod tests {
                     producer records=20 pause_us=50000 value_bytes=300";
         let plan: Plan = text.parse().unwrap();
         let ended = execute(plan.clone(), &How::default());
-        let mut went_on = execute_past_failure(plan, &How::default());
+        let examined = examine(plan, &How::default());
 
-        let further = std::mem::take(&mut went_on.result.further_failures);
+        let went_on = examined.outcome;
+        let further = examined.further_failures;
         assert_eq!(Vec::from_iter(further.iter().map(rule_of)), ["anomalies"]);
         assert_eq!(went_on.rule(), Some("acknowledged-lost"));
         assert_eq!(went_on.result.hash, ended.result.hash);

@@ -37,7 +37,7 @@ use crate::oracle::progress::core::{Broken, core_of};
 use crate::oracle::progress::disruptions::Scope;
 use crate::plan::act::retention_ms;
 use crate::plan::topics::COMPACTED;
-use crate::plan::{Damage, Fault, Last, Plan, PlanPartition, ReaderKind};
+use crate::plan::{Damage, Last, Machine, Plan, PlanPartition, ReaderKind};
 use crate::probes::HEARTBEAT_LEFT_OUT;
 use crate::workload::operation::steps;
 use crate::workload::{
@@ -325,12 +325,10 @@ async fn check_all(
     let progress = &context.progress;
     until_serving(context, "not all nodes serve").await?;
 
+    let needs_restart = |node| cluster.excuses.now().needs_restart(Machine::Node(node));
     let mut restart_later = Vec::new();
     for (node, member) in (0..).zip(cluster.nodes()) {
-        let is_repaired = plan
-            .faults_of_nodes()
-            .any(|fault| fault.node() == node && fault.needs_restart());
-
+        let is_repaired = needs_restart(node);
         if is_repaired && cluster.away().contains(&node) {
             restart_later.push((node, member.node.incarnation(), member));
         } else if is_repaired {
@@ -376,7 +374,7 @@ async fn check_all(
     replace_corrupted_leaders(context, plan).await?;
 
     // the processes go on, unless an operator must repair a disk and restart one
-    if !plan.faults_of_nodes().any(Fault::needs_restart) {
+    if !(0..plan.node_count()).any(needs_restart) {
         demand_records(context, plan, 0, plan.partitions().collect()).await?;
     }
 

@@ -19,7 +19,7 @@ use milena_world::start;
 
 use super::{Cluster, RESTART, STOPPED};
 use crate::facts::ClusterFact;
-use crate::plan::{Fault, Machine, ServiceKind};
+use crate::plan::{Machine, ServiceKind};
 
 /// The main task of each process of an instance.
 type Boot = Arc<dyn Fn(Runtime, Arc<Notify>) -> BoxFuture<'static, Ended> + Send + Sync>;
@@ -67,9 +67,7 @@ impl Cluster {
     /// Restarts each instance whose disk had failed, as an operator does after repairing it.
     pub fn restart_repaired_instances(&self) {
         for instance in self.supervised().filter(|other| !other.is_node()) {
-            let has_failed =
-                |fault: &Fault| fault.machine() == instance.machine() && fault.needs_restart();
-            if self.plan.faults.iter().any(has_failed) {
+            if self.excuses.now().needs_restart(instance.machine()) {
                 instance.kill(RESTART);
             }
         }

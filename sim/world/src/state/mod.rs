@@ -44,6 +44,8 @@ pub(crate) struct State {
     pub(crate) strikes: Strikes,
     /// The first failure.
     pub(crate) failure: Option<Failure>,
+    /// Whether it is an event, and so part of the hash.
+    pub(crate) traces_failures: bool,
     /// The first failure of each other rule.
     pub(crate) further_failures: Vec<Failure>,
     /// The number of polls up to which the run goes on although it has failed.
@@ -91,6 +93,7 @@ impl State {
             buckets: BTreeMap::new(),
             strikes: Strikes::default(),
             failure: None,
+            traces_failures: true,
             further_failures: Vec::new(),
             goes_on_until: 0,
             halted: Vec::new(),
@@ -144,9 +147,11 @@ impl State {
         }
 
         if self.failure.is_none() {
-            let text = failure.to_string();
-            self.note(DRIVER, "failure", &[digest(text.as_bytes())], || text);
-            self.describe(|| WorldFact::Failed);
+            if self.traces_failures {
+                let text = failure.to_string();
+                self.note(DRIVER, "failure", &[digest(text.as_bytes())], || text);
+                self.describe(|| WorldFact::Failed);
+            }
             self.failure = Some(failure);
         } else if self.failures().all(|known| known.rule() != failure.rule()) {
             self.further_failures.push(failure);

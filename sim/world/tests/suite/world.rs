@@ -7,7 +7,10 @@ use std::time::Duration;
 use milena_probe::{buggify, expensive, reachable, sometimes};
 use milena_runtime::{Lane, Runtime};
 use milena_types::Timestamp;
-use milena_world::{FACT, Failure, Options, Ratio, Salt, World, double_run, run, run_with, start};
+use milena_world::{
+    FACT, Failure, Options, Ratio, RunResult, Salt, World, double_run, run, run_past_failure,
+    run_with, start,
+};
 
 use crate::idle_node;
 
@@ -16,12 +19,9 @@ const SECOND: Duration = Duration::from_secs(1);
 
 /// A run in which a task breaks `first` and `second` in turn, once a second and for ever. The driver
 /// breaks `last` after a hundred seconds.
-fn failing_run(polls_after_failure: u64) -> milena_world::RunResult {
-    let options = Options {
-        polls_after_failure,
-        ..Options::new(1, LIMIT).recorded()
-    };
-    run_with(options, |world| async move {
+fn failing_run(polls_after_failure: u64) -> (RunResult, Vec<Failure>) {
+    let options = Options::new(1, LIMIT).recorded();
+    run_past_failure(options, polls_after_failure, |world| async move {
         let node = world.node("a");
         node.boot_idle();
         let judge = world.clone();
@@ -37,8 +37,8 @@ fn failing_run(polls_after_failure: u64) -> milena_world::RunResult {
     })
 }
 
-fn further_rules(result: &milena_world::RunResult) -> Vec<&'static str> {
-    result.further_failures.iter().map(Failure::rule).collect()
+fn further_rules((_, further): &(RunResult, Vec<Failure>)) -> Vec<&'static str> {
+    further.iter().map(Failure::rule).collect()
 }
 
 #[test]
@@ -50,19 +50,14 @@ fn a_failed_run_goes_on_for_a_bounded_time_and_names_each_rule_once() {
 
 #[test]
 fn going_on_changes_nothing_else_in_the_result() {
-    let mut result = failing_run(1_000);
-    result.further_failures.clear();
+    let (result, _) = failing_run(1_000);
     assert_eq!(result.failure.as_ref().map(Failure::rule), Some("first"));
-    assert_eq!(result, failing_run(0));
+    assert_eq!(result, failing_run(0).0);
 }
 
 #[test]
 fn a_panic_ends_a_run_that_goes_on() {
-    let options = Options {
-        polls_after_failure: 1_000,
-        ..Options::new(1, LIMIT)
-    };
-    let result = run_with(options, |world| async move {
+    let result = run_past_failure(Options::new(1, LIMIT), 1_000, |world| async move {
         world.fail("first", "broken");
         world.sleep(SECOND).await;
 

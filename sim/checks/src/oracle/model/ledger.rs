@@ -336,9 +336,16 @@ impl Ledger {
 
         // A leader that is behind may still wait for records, so only its answers are wrong.
         let leads_with_less = view.is_leader && view.log_end < partition.end();
-        let has_foreign_records =
-            own.is_none() && view.high_watermark > view.log_start.max(partition.end());
-        if (leads_with_less && may_lose(&partition.name)) || has_foreign_records {
+        let commits_more = view.high_watermark > view.log_start.max(partition.end());
+
+        // A leader that an unclean election has replaced may go on committing until it hears of it.
+        // Its successor lacks those records from the start.
+        let newest_epoch = partition.committed_in.keys().next_back();
+        let is_replaced = view.is_leader && Some(&view.leader_epoch) < newest_epoch;
+        let is_lost = leads_with_less || (is_replaced && commits_more);
+
+        let has_foreign_records = own.is_none() && commits_more;
+        if (is_lost && may_lose(&partition.name)) || has_foreign_records {
             return self.forget(id);
         }
 
@@ -574,6 +581,24 @@ mod tests {
         };
         assert!(!follows(Log::of([plain("a"), plain("b")])));
         assert!(follows(Log::of([plain("a")])));
+    }
+
+    #[test]
+    fn what_a_replaced_leader_commits_binds_its_successor_only_where_nothing_may_be_lost() {
+        let is_judged = |mut log: Log| {
+            let successors = &mut log.partition_mut().committed_in;
+            successors.insert(LeaderEpoch(7), Offset(1));
+
+            let replaced = Log::of([plain("a"), plain("b")]);
+            let own = Some(&replaced.partition().batches[..]);
+            broken(|all| {
+                log.ledger
+                    .follow_commits(PARTITION, &replaced.view(), own, all)
+            });
+            log.ledger.get(PARTITION).is_some()
+        };
+        assert!(is_judged(Log::of([plain("a")])));
+        assert!(!is_judged(after_power_loss(1).0));
     }
 
     #[test]

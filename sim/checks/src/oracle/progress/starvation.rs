@@ -49,6 +49,8 @@ impl Backlogs {
         for backlog in all {
             let key = (backlog.party.clone(), backlog.partition.clone());
             let since = match before.remove(&key) {
+                // After a change to a faster setting, the wait so far was due to the slower one.
+                Some((old, _)) if old.pace > backlog.pace => now,
                 Some((old, since)) if old.position == backlog.position => since,
                 _ => now,
             };
@@ -133,6 +135,21 @@ mod tests {
         );
         assert!(backlog(1, 7).check(SECOND * 3, SECOND * 2).is_ok());
         assert!(backlog(1, 7).check(SECOND * 4, SECOND * 2).is_err());
+    }
+
+    #[test]
+    fn a_faster_setting_does_not_count_for_the_wait_before_it() {
+        let throttled = Backlog {
+            pace: SECOND * 6,
+            ..backlog(0, 7)
+        };
+        let mut backlogs = Backlogs::default();
+        backlogs.note(Duration::ZERO, vec![throttled]);
+        backlogs.note(SECOND * 5, vec![backlog(0, 7)]);
+        assert!(late(&backlogs, SECOND * 5).is_empty());
+
+        backlogs.note(SECOND * 6, vec![backlog(0, 7)]);
+        assert_eq!(late(&backlogs, SECOND * 8).len(), 1);
     }
 
     #[test]

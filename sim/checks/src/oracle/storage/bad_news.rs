@@ -80,6 +80,10 @@ impl Reports {
                 excuses.explains_damage(node, &name.to_string()),
                 format!("{name} is damaged"),
             ),
+            BadNews::UnreadableLog(name) => (
+                excuses.explains_unreadable_log(node, audit.node.incarnation()),
+                format!("{name} cannot be read"),
+            ),
             BadNews::UnopenedLog(name) => (
                 excuses.explains_unopened_log(node, &name.to_string()),
                 format!("{name} cannot be opened"),

@@ -122,7 +122,8 @@ struct SettingsAsked {
     properties: BTreeMap<usize, BTreeMap<String, i64>>,
     /// The keys that any broker may have.
     of_brokers: Vec<String>,
-    /// Whether users send requests that are not observed. They change only `delete.retention.ms`.
+    /// Whether users send requests that are not observed. Then the settings of compaction and of
+    /// queues are not judged.
     has_unseen_clients: bool,
     /// When all brokers had applied all metadata, after the repair.
     settled: Option<u64>,

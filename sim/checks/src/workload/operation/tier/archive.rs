@@ -23,7 +23,7 @@ const REQUEST: Duration = Duration::from_secs(3);
 /// The pause before a retry.
 pub(super) const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// How long the records take to leave the disks.
-const UNTIL_REMOTE: Duration = Duration::from_secs(3);
+const UNTIL_REMOTE: Duration = Duration::from_secs(1);
 /// How long the only replica is down.
 const DOWN: Duration = Duration::from_secs(5);
 
@@ -84,7 +84,10 @@ async fn run(context: RunContext, runtime: Runtime, args: ArchiveArgs) {
         return;
     }
     archive.fill(args.ahead_ms).await;
-    archive.start_readers(args.readers);
+    if args.readers > 0 {
+        archive.runtime.sleep(UNTIL_REMOTE).await;
+        archive.start_readers(args.readers);
+    }
 
     let idle = Duration::from_micros(args.us);
     archive.runtime.sleep(idle).await;
@@ -199,7 +202,6 @@ impl Archive {
 
         // The requests of one connection would be answered in turn.
         let client = client(&self.context, &self.runtime, "archive-reader", REQUEST);
-        self.runtime.sleep(UNTIL_REMOTE).await;
         while !self.context.progress.is_over() {
             match client
                 .fetch(&topic, self.tp.index(), offset, &options)
