@@ -362,17 +362,20 @@ pub fn digest(bytes: &[u8]) -> u64 {
     mix(hash, u64::from_le_bytes(last))
 }
 
-/// The [`digest`] of the text of `reported`, without building a string.
+/// A digest of the text of `reported`, without building a string. It goes byte by byte, because
+/// compilers differ in how they cut a formatted text into pieces.
 pub fn digest_of(reported: impl Display) -> u64 {
     struct Sum(u64);
     impl fmt::Write for Sum {
         fn write_str(&mut self, text: &str) -> fmt::Result {
-            self.0 = mix(self.0, digest(text.as_bytes()));
+            for byte in text.bytes() {
+                self.0 = mix(self.0, byte.into());
+            }
             Ok(())
         }
     }
 
-    let mut sum = Sum(0);
+    let mut sum = Sum(1);
     fmt::write(&mut sum, format_args!("{reported}")).expect("a sum takes every text");
     sum.0
 }
@@ -452,6 +455,14 @@ mod tests {
         waker.wake_by_ref();
         assert_eq!((caller.take(), caller.take()), (Some(0), None));
         drop(TurnGuard);
+    }
+
+    #[test]
+    fn the_digest_of_a_text_does_not_depend_on_its_pieces() {
+        let [first, second] = ["lead", "er"].map(String::from);
+        let in_pieces = digest_of(format_args!("{first}{second}"));
+        assert_eq!(in_pieces, digest_of("leader"));
+        assert_ne!(in_pieces, digest_of("leaded"));
     }
 
     #[test]
