@@ -96,6 +96,22 @@ fn read(log: &Log, from: i64, below: i64) -> FileSlice {
 }
 
 #[test]
+fn a_recovery_keeps_the_epochs_that_began_in_holes() {
+    let disk = CrashDisk::new(5);
+    drop(crate::support::create(&disk.mount(), DIR).unwrap());
+    disk.plant(FIRST, &[raw(0, 1, 0, 2), raw(5, 1, 5, 8)].concat());
+    disk.plant(
+        &join(DIR, "leader-epoch-checkpoint"),
+        b"0\n3\n2 0\n4 1\n8 3\n",
+    );
+    disk.plant("recovery-point-offset-checkpoint", b"0\n1\norders 0 6\n");
+
+    let (log, _) = open(&disk, COMPACTED).unwrap();
+    let epochs = [0, 1, 3, 5].map(|offset| log.view().epoch_at(Offset(offset)));
+    assert_eq!(epochs, [2, 4, 8, 8].map(|epoch| Some(LeaderEpoch(epoch))));
+}
+
+#[test]
 fn a_log_cleaned_by_kafka_opens_and_reads_skip_its_holes() {
     let disk = cleaned(40);
     let (mut log, report) = open(&disk, COMPACTED).unwrap();

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use milena_batch::BatchHeader;
 use milena_probe::{always, reachable};
 use milena_runtime::{Entry, File, Open, io};
 use milena_types::Offset;
@@ -43,6 +44,8 @@ pub(crate) struct Findings {
     pub epochs: LeaderEpochs,
     /// The epochs in the checkpoint: none if there is no such file, `None` if it is invalid.
     pub stored_epochs: Option<LeaderEpochs>,
+    /// The offset after the last batch that was adopted or read.
+    known_end: Offset,
     pub producers: Producers,
     /// The offsets of usable producer snapshots.
     pub snapshots: BTreeSet<Offset>,
@@ -93,6 +96,30 @@ impl Findings {
     /// Whether all segments were adopted.
     pub fn is_adopted_whole(&self) -> bool {
         self.adopted > 0 && self.adopted == self.segments.len() && self.unscanned.is_empty()
+    }
+
+    /// Notes the leader epoch of the next batch. Only the checkpoint knows the epochs that began in a
+    /// hole before it. Without them, a share group would take the compaction for a loss of records.
+    fn add_epoch_of(&mut self, header: &BatchHeader) {
+        let epoch = header.partition_leader_epoch;
+        if self.known_end < header.base_offset
+            && let Some(stored) = &self.stored_epochs
+        {
+            let hole = self.known_end..header.base_offset;
+            let entries = stored.entries();
+            let first = entries.partition_point(|entry| entry.start < hole.start);
+            for entry in entries[first..]
+                .iter()
+                .take_while(|entry| entry.start < hole.end)
+            {
+                if self.epochs.latest() < Some(entry.epoch) && entry.epoch <= epoch {
+                    self.epochs.assign(entry.epoch, entry.start);
+                }
+            }
+        }
+
+        self.epochs.assign(epoch, header.base_offset);
+        self.known_end = header.next_offset();
     }
 }
 
@@ -164,6 +191,7 @@ impl Opener<'_> {
 
         let first = bases.get(found.adopted).copied().unwrap_or(Offset::ZERO);
         found.epochs.truncate_from_end(first);
+        found.known_end = first;
 
         if found.adopted > 0 && !self.only_inspects() {
             let start = bases[0];
@@ -486,6 +514,7 @@ impl Opener<'_> {
             // If all records were deleted, the point has no epochs.
             let last = point.last_batch;
             found.epochs.assign(last.leader_epoch, last.base_offset);
+            found.known_end = segment.end;
         }
         let resumed_at = u64::from(segment.size);
         let mut first_unsynced = BatchStart {
@@ -550,9 +579,7 @@ impl Opener<'_> {
             }
 
             segment.growing_mut().add(position as u32, &header);
-            found
-                .epochs
-                .assign(header.partition_leader_epoch, header.base_offset);
+            found.add_epoch_of(&header);
 
             segment.size = scan.position() as u32;
             segment.end = scan.next_offset();
