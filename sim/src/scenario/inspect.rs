@@ -164,7 +164,7 @@ fn log(server: &Server, tp: &TopicPartition) -> String {
 
 fn files(server: &Server, tp: &TopicPartition) -> String {
     let Some(disk) = disk_of(&server.member, tp) else {
-        return String::new();
+        return kept_aside(server, tp);
     };
     let dir = tp.to_string();
     let durable_names = disk.durable_names(&dir);
@@ -188,6 +188,17 @@ fn files(server: &Server, tp: &TopicPartition) -> String {
         ))
     }
     lines.join("\n")
+}
+
+/// What a node that has no log of `tp` keeps in stray folders with its name.
+fn kept_aside(server: &Server, tp: &TopicPartition) -> String {
+    let prefix = format!("{tp}.");
+    let paths = server.member.disks().flat_map(|disk| disk.files());
+    let kept = paths.filter(|path| path.starts_with(&prefix) && path.contains("-stray/"));
+    match kept.count() {
+        0 => String::new(),
+        count => format!("files in a stray folder: {count}"),
+    }
 }
 
 async fn high_watermark(server: &Server, tp: &TopicPartition) -> String {

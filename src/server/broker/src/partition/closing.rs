@@ -52,7 +52,11 @@ impl Partition {
             return Ok(());
         }
 
-        self.directory().forget_log(&self.name.to_string());
+        let delay_ms = log.config().file_delete_delay_ms;
+        self.directory()
+            .forget_deleted_log(&self.name.to_string(), delay_ms)
+            .await;
+
         let unique = self.runtime.entropy.uuid();
         let removed = match removal {
             Removal::Delete => log.delete(unique).await,
