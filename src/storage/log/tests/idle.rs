@@ -114,6 +114,36 @@ fn the_first_append_makes_an_interrupted_creation_durable() {
 }
 
 #[test]
+fn a_clean_shutdown_does_not_vouch_for_a_later_creation_that_has_failed() {
+    let mut opened = 0;
+    for count in 0..20 {
+        let disk = CrashDisk::new(count);
+        let mounted = disk.mount();
+        let points = points(&mounted).unwrap();
+        points.trust_clean_shutdown();
+
+        disk.fail_in(count);
+        let created = block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL));
+        disk.heal();
+        if created.is_ok() || disk.contents(&join(DIR, "partition.metadata")).is_none() {
+            continue;
+        }
+
+        opened += 1;
+        let files = block_on(LogFiles::read(&mounted, DIR)).unwrap();
+        let opening = Log::open_lazily(&mounted, &points, DIR, files, SMALL, Timestamp(0));
+        let (mut log, _) = block_on(opening).unwrap();
+        append(&mut log, 0);
+        commit(&mut log, &mounted);
+
+        disk.power_loss_losing_all();
+        assert_eq!(open(&disk, false).0.log_end_offset().offset(), Offset(4));
+    }
+
+    assert!(opened > 0, "no creation failed at its last syncs");
+}
+
+#[test]
 fn records_of_an_interrupted_truncation_do_not_come_back_after_an_opening() {
     for to in [0, 4, 12].map(Offset) {
         let mut interrupted = 0;

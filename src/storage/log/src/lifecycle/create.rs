@@ -38,6 +38,9 @@ impl Log {
             Err(error) => return Err(io("listing its directory failed")(error)),
         }
 
+        // If a later step fails, this process may open the log with names that are not yet durable.
+        points.distrust(dir);
+
         let path = join(dir, &segment_file(Offset::ZERO, SegmentFile::Log));
         let file = disk
             .open(&path, Open::Write)
