@@ -19,6 +19,17 @@ fn append(log: &mut Log, batch: Batch, epoch: i32) -> Result<i64, AppendError> {
 }
 
 #[test]
+fn a_coordinator_may_append_more_than_a_segment_holds() {
+    let (_, mut log) = new_log();
+    let long = || batch(2, 1, 3000, 0);
+    assert!(append(&mut log, long(), 5).is_err());
+
+    let written = log.append_as_coordinator(vec![long(), long()], LeaderEpoch(5), Timestamp(0));
+    assert_eq!(block_on(written).unwrap().last_offset, Offset(1));
+    assert_eq!(append(&mut log, batch(3, 1, 9, 0), 5).unwrap(), 2);
+}
+
+#[test]
 fn rejected_appends_leave_the_log_unchanged() {
     let (_, mut log) = new_log();
     append(&mut log, produced(1, 3, 1000, 7, 1, 0), 5).unwrap();

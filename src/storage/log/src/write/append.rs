@@ -88,11 +88,18 @@ impl Log {
             base = base.plus(i64::from(producer.last_offset_delta) + 1);
         }
 
+        let bytes: u64 = batches.iter().map(|batch| batch.bytes.len() as u64).sum();
+        let limit = self.config.segment_bytes.min(i32::MAX as u32);
+        if bytes > u64::from(limit) {
+            return Err(AppendError::TooLarge { bytes, limit });
+        }
+
         self.write_batches(batches, pending, epoch, now).await
     }
 
     /// As [`Log::append`], for the batches of a coordinator. Its transactional batches have no
-    /// sequences, so that only the epochs of producers are checked.
+    /// sequences, so that only the epochs of producers are checked. They may be longer than a
+    /// segment, because a coordinator would write the same records again after a refusal.
     pub async fn append_as_coordinator(
         &mut self,
         batches: Vec<Batch>,
@@ -150,14 +157,6 @@ impl Log {
         now: Timestamp,
     ) -> Result<Appended, AppendError> {
         let placed = place(batches, epoch, self.active.end);
-        let limit = self.config.segment_bytes.min(i32::MAX as u32);
-        if placed.bytes > u64::from(limit) {
-            return Err(AppendError::TooLarge {
-                bytes: placed.bytes,
-                limit,
-            });
-        }
-
         audit!(self, LogStep::Appends(placed.pieces.clone()));
         self.write(placed, pending, now).await
     }
@@ -279,7 +278,7 @@ impl Log {
         pending: PendingProducers,
         now: Timestamp,
     ) -> Result<Appended, AppendError> {
-        // another node's batches may be longer than this node's `segment.bytes`
+        // The batches of another node, or of a coordinator, may be longer than `segment.bytes`.
         let limit = i32::MAX as u32;
         if placed.bytes > u64::from(limit) {
             return Err(AppendError::TooLarge {
