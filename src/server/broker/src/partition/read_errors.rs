@@ -61,8 +61,13 @@ impl State {
 impl Partition {
     /// Notes that the disk has answered a read of the log with `error`.
     pub(crate) fn note_read_error(&self, error: &io::Error) {
-        // A segment may have been deleted meanwhile. Neither error says anything about the disk.
-        if error.kind() == io::ErrorKind::NotFound || is_out_of_descriptors(error) {
+        // A segment may have been deleted or cleaned meanwhile. That says nothing about the disk,
+        // and neither does a lack of descriptors.
+        let is_gone = matches!(
+            error.kind(),
+            io::ErrorKind::NotFound | io::ErrorKind::StaleNetworkFileHandle
+        );
+        if is_gone || is_out_of_descriptors(error) {
             return;
         }
 
