@@ -1,5 +1,7 @@
 //! Tests share groups with our share consumer, `milena consume --share` and `milena group`.
 
+use std::fs::File;
+use std::io::Write;
 use std::time::Duration;
 
 use milena_client::{
@@ -243,7 +245,15 @@ fn a_damaged_batch_does_not_stop_a_group_that_orders_by_key() {
     let unscrubbed = [&SERVER[..], &["--set", "milena.log.scrub.interval.ms=-1"]].concat();
     let server = Server::start(data.path(), free_port(), &unscrubbed);
     let session = Session { server, data };
-    std::fs::write(&segment, bytes).expect("the segment can be written");
+    assert_contains(
+        &succeed(&session, "consume jobs --from beginning --exit"),
+        "damaged",
+    );
+
+    // Unlike `fs::write`, this does not empty the file first.
+    let file = File::options().write(true).open(&segment);
+    let written = file.and_then(|mut file| file.write_all(&bytes));
+    written.expect("the segment can be written");
 
     with_client(&session, async |client| {
         let mut worker = worker(client);

@@ -152,6 +152,10 @@ def test_a_leader_keeps_the_lone_records_of_its_predecessor() -> None:
                 assert not first.produce("t", batch("alone"), acks=1)
                 time.sleep(4 * POLL_SECONDS)
 
+            # A follower answers the replica id -2 with the end of its log.
+            latest = [{"Name": "t", "Partitions": [{"Timestamp": -1}]}]
+            until_equal("broker 2 has all", lambda: cluster.ask("ListOffsets", 2, ReplicaId=-2, Topics=latest)["Topics"][0]["Partitions"][0]["Offset"], 6)
+
         assert not errors(cluster.ask("ElectLeaders", TopicPartitions=[{"Topic": "t", "Partitions": [0]}]))
         until_equal("the leader", lambda: cluster.partition()["LeaderId"], 2)
         cluster.processes[3].process.send_signal(signal.SIGCONT)

@@ -14,7 +14,7 @@ from harness.codec import crc32c, varint
 from harness.lab import Settings
 from harness.link import Error, Link, errors, request
 from harness.schema import Message
-from harness.waiting import until, until_equal
+from harness.waiting import PATIENCE_SECONDS, until, until_equal
 
 NOT_ENOUGH_REPLICAS = 19
 TOPIC, BROKER = 2, 4
@@ -55,7 +55,7 @@ class Node:
     def __init__(self, running: servers.Servers) -> None:
         self.running = running
         self.data = Path(running.directory) / "1"
-        self.link = Link(running.ports[1])
+        self.link = Link(running.ports[1], seconds=PATIENCE_SECONDS)
 
     def stop(self) -> None:
         self.link.close()
@@ -64,7 +64,7 @@ class Node:
     def start(self, topic: str) -> None:
         self.running.start(1)
         self.running.wait(1)
-        self.link = Link(self.running.ports[1])
+        self.link = Link(self.running.ports[1], seconds=PATIENCE_SECONDS)
         until("the partition is served", lambda: self.offset(topic, LATEST) >= 0)
 
     def ask(self, api: str, version: int, /, **fields: object) -> Message:

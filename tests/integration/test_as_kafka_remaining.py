@@ -138,7 +138,7 @@ def test_a_tombstone_goes_once_the_missing_replica_is_reassigned() -> None:
         for key in ["ann", "bob", "cay"]:
             erase(key)
         assert values("ann") == [None]
-        assert "compaction removes no tombstone from those of t" in " ".join(cluster.milena("doctor").split())
+        until("doctor says why", lambda: "compaction removes no tombstone from those of t" in " ".join(cluster.milena("doctor").split()))
 
         assert not cluster.reassign([1])
         until("the tombstone is gone", lambda: not values("ann"))

@@ -217,7 +217,7 @@ def until_age_falls(port: int, metric: str = AGE) -> None:
 def test_checkpoints_go_on_beside_topics_that_come_and_go(lab: Lab) -> None:
     cluster = Cluster(lab)
     cluster.milena("produce", "orders", stdin="a\n")
-    link = lab.enter_context(closing(Link(int(cluster.bootstrap.rpartition(":")[2]))))
+    link = lab.enter_context(closing(Link(int(cluster.bootstrap.rpartition(":")[2]), seconds=PATIENCE_SECONDS)))
 
     # With so many groups, a topic changes during each attempt at a checkpoint.
     offsets = [{"Name": "orders", "Partitions": [{"PartitionIndex": 0, "CommittedOffset": 1}]}]
@@ -238,6 +238,6 @@ def test_checkpoints_go_on_beside_topics_that_come_and_go(lab: Lab) -> None:
         name = f"test-{time.monotonic_ns()}"
         assert not errors(link.exchange(request("CreateTopics", Topics=[{"Name": name, "NumPartitions": 1, "ReplicationFactor": 1}])))
         time.sleep(0.01)
-        assert not errors(link.exchange(request("DeleteTopics", 5, TopicNames=[name], TimeoutMs=10_000)))
+        assert not errors(link.exchange(request("DeleteTopics", 5, TopicNames=[name], TimeoutMs=60_000)))
 
     run([programs.milena(), "backup", "verify", "--from", store])

@@ -237,7 +237,9 @@ def test_a_copy_gives_way_to_the_next_migration(lab: Lab, postgres: Postgres) ->
     postgres.sql("BEGIN; CREATE TABLE big (id int PRIMARY KEY); INSERT INTO big SELECT generate_series(1, 3000000); COMMIT")
     until("the copy has begun", lambda: "shop.public.big" in shop.cluster.milena("topic", "list"))
     postgres.sql("SET lock_timeout = '20s'; TRUNCATE big; INSERT INTO orders VALUES (3, 30)")
-    shop.until_warned("public.big will be made again")
+
+    # The status has this warning only until the next copy, which is quick.
+    until("it has warned", lambda: "public.big will be made again" in shop.connector("logs", "shop"))
     shop.until_equal(postgres, "orders")
 
 

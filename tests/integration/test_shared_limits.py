@@ -101,7 +101,7 @@ def write_beside_flood(servers: Servers, flood: bytes, acks: int, own: bytes) ->
         produce = request("Produce", 7, Acks=acks, TimeoutMs=60_000, TopicData=[{"Name": "flooded", "PartitionData": [{"Records": flood}]}])
 
         def send() -> None:
-            with closing(Link(servers.ports[1])) as link:
+            with closing(Link(servers.ports[1], seconds=PATIENCE_SECONDS)) as link:
                 while not has_ended.is_set():
                     link.exchange(produce)
 

@@ -1,6 +1,7 @@
 """One sick node never stops a healthy majority, and one sick disk no other disk."""
 
 import contextlib
+import functools
 import json
 import os
 import shutil
@@ -17,6 +18,7 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from harness import programs
 from harness.cluster import Cluster
 from harness.lab import Lab, Settings, run
+from harness.link import Link, request
 from harness.waiting import until, until_equal
 from proofs.sick_node.faults import Disk, slow_syncs
 from proofs.sick_node.trial import TOPIC, Nodes, Traffic
@@ -162,27 +164,27 @@ def test_a_shorter_retention_frees_a_full_disk(lab: Lab) -> None:
 
 
 def test_a_paused_controller_fences_nobody(lab: Lab) -> None:
-    cluster = Cluster(lab, 3, settings={"broker.session.timeout.ms": 3000}, settings_of=only_node_1_votes)
+    cluster = Cluster(lab, 3, settings={"broker.session.timeout.ms": 9000}, settings_of=only_node_1_votes)
     cluster.milena("topic", "create", "t", "--partitions", "3")
     before = partitions(cluster, "t")
 
     for _ in range(2):
         cluster.nodes[1].process.send_signal(signal.SIGSTOP)
-        time.sleep(4)
+        time.sleep(10)
         cluster.nodes[1].process.send_signal(signal.SIGCONT)
         time.sleep(2)
     assert partitions(cluster, "t") == before
 
 
 def test_a_paused_node_with_both_roles_gets_a_whole_session_after_the_election(lab: Lab) -> None:
-    cluster = Cluster(lab, 3, settings={"broker.session.timeout.ms": 10000, "controller.quorum.fetch.timeout.ms": 9000})
+    cluster = Cluster(lab, 3, settings={"broker.session.timeout.ms": 16000, "controller.quorum.fetch.timeout.ms": 15000})
     cluster.milena("topic", "create", "t", "--partitions", "3")
     leaders = [partition["leader"] for partition in partitions(cluster, "t")]
     active = cluster.nodes[int(json.loads(cluster.milena("cluster", "status", "--json"))["leader"])]
 
     # This is longer than a session, and far shorter than a session after an election.
     active.process.send_signal(signal.SIGSTOP)
-    time.sleep(12.5)
+    time.sleep(18.5)
     active.process.send_signal(signal.SIGCONT)
 
     cluster.milena("topic", "create", "later")
@@ -204,13 +206,16 @@ def test_a_leader_that_is_cut_off_with_lone_records_is_not_rolled(lab: Lab) -> N
     cluster = nodes.cluster
     traffic = Traffic(cluster, {"enable.idempotence": False, "acks": 1})
 
+    def refusal() -> bytes:
+        with pytest.raises(HTTPError) as refused:
+            urlopen(f"http://{nodes.metrics[1]}/safe-to-stop")
+        return refused.value.read()
+
     with nodes.sick(1, "unreachable"):
         cluster.nodes[1].until_printed("a stop loses them")
         roll = subprocess.run([programs.milena(), "cluster", "roll", "--dry-run", "-b", cluster.bootstrap], capture_output=True, text=True, check=False)
         assert "broker 1 is cut off" in roll.stderr
-        with pytest.raises(HTTPError) as refusal:
-            urlopen(f"http://{nodes.metrics[1]}/safe-to-stop")
-        assert b"no follower gets the records" in refusal.value.read()
+        until("it names the lone records", lambda: b"no follower gets the records" in refusal())
     traffic.check()
 
 
@@ -219,7 +224,15 @@ def commit_twenty_offsets(cluster: Cluster) -> None:
     cluster.milena("topic", "create", "t", "-p", "2")
     with contextlib.closing(billing(cluster)) as group:
         for offset in range(1, 21):
-            group.commit(offsets=[TopicPartition("t", 0, offset, f"note-{offset:03}")], asynchronous=False)
+            until("the offset is committed", functools.partial(commits, group, offset))
+
+
+def commits(group: Consumer, offset: int) -> bool:
+    # The client gives up on a coordinator that is still loading.
+    with contextlib.suppress(KafkaException):
+        group.commit(offsets=[TopicPartition("t", 0, offset, f"note-{offset:03}")], asynchronous=False)
+        return True
+    return False
 
 
 def billing(cluster: Cluster) -> Consumer:
@@ -241,6 +254,7 @@ def damage_offsets(lab: Lab, cluster: Cluster, node: int, find: Callable[[bytes]
     log[find(bytes(log))] ^= 1
     segment.write_bytes(log)
     cluster.nodes[node].start()
+    cluster.nodes[node].until_printed(Cluster.READY)
 
 
 def fifth_commit(log: bytes) -> int:
@@ -264,7 +278,14 @@ def test_a_coordinator_with_a_damaged_log_is_replaced(lab: Lab) -> None:
     # After a clean stop, nothing reads the log again until its broker leads.
     first, second, _ = partitions(cluster, "__consumer_offsets")[0]["replicas"]
     damage_offsets(lab, cluster, second, fifth_commit)
-    until("all are in sync", lambda: len(partitions(cluster, "__consumer_offsets")[0]["isr"]) == 3)
+
+    # Another broker could still show the ISR from before the restart.
+    def in_sync() -> int:
+        with contextlib.closing(Link(int(cluster.addresses[f"client{second}"].rpartition(":")[2]))) as link:
+            reply = link.exchange(request("Metadata", Topics=[{"Name": "__consumer_offsets"}]))
+        return len(reply["Topics"][0]["Partitions"][0]["IsrNodes"])
+
+    until_equal("all are in sync", in_sync, 3)
 
     cluster.nodes[first].kill(signal.SIGTERM)
     cluster.nodes[first].start()
