@@ -20,6 +20,7 @@ pub fn fingerprint(rule: &str, message: &str) -> String {
 /// the first line or `;`, where messages describe circumstances.
 pub fn normal(message: &str) -> String {
     let message = message.split(['\n', ';']).next().unwrap_or_default();
+    let message = without_uuids(message);
     let mut out = String::new();
     let mut word = String::new();
     // How many lists are open. What is inside a list is left out.
@@ -59,6 +60,28 @@ pub fn normal(message: &str) -> String {
     }
 
     out.trim_end().to_owned()
+}
+
+/// Replaces the ids that hyphens cut into short words: those of members, and some of topics.
+fn without_uuids(message: &str) -> String {
+    const HEX_DIGITS: usize = 32;
+    const BASE64_LETTERS: usize = 22;
+
+    let is_part = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_');
+    let mut out = String::new();
+    for piece in message.split_inclusive(|letter| !is_part(letter)) {
+        let word = piece.trim_end_matches(|letter| !is_part(letter));
+        let hex_digits = word.chars().filter(char::is_ascii_hexdigit).count();
+        let is_hex = word.matches('-').count() >= 4 && hex_digits >= HEX_DIGITS;
+        let is_base64 = word.len() == BASE64_LETTERS
+            && word.contains(['-', '_'])
+            && word.contains(char::is_uppercase)
+            && word.contains(char::is_lowercase);
+
+        out.push_str(if is_hex || is_base64 { "ID" } else { word });
+        out.push_str(&piece[word.len()..]);
+    }
+    out
 }
 
 /// Appends `word`, with an id or each number in it replaced by a placeholder.
@@ -108,6 +131,10 @@ mod tests {
             (
                 "topic t0 is Zq8vXw1kRZyd0abcdefghQ now",
                 "topic t3 is AAbv12kRZyd0xxxdefghQ8 now",
+            ),
+            (
+                "j-82dac466-0f1e-4b7a-9c3d-5e6f7a8b9c0d commits to Zq8v-w1kRZyd_abcdefghQ",
+                "j-00aa11bb-abcd-1234-dcba-ffeeddccbbaa commits to AAbv12kRZyd0xxxdefghQ8",
             ),
             (
                 "a <= b (src/storage/log/src/read.rs:37)",

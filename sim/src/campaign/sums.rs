@@ -15,6 +15,8 @@ pub(crate) const JUDGED_AT_FIRST: &str = "records judged when acknowledged";
 pub(crate) const JUDGED: &str = "records judged to the end";
 /// What the sums of the others begin with. The reason follows.
 pub(crate) const UNJUDGED: &str = "records not judged: ";
+/// What the sums of the rules begin with that broke while another one was checked alone.
+pub(crate) const IGNORED: &str = "ignored: ";
 
 /// The sums of what the checks have covered in one run.
 pub(super) fn sums_of_extent(extent: &Extent) -> BTreeMap<String, u64> {
@@ -120,6 +122,9 @@ pub(super) fn sums(outcome: &Outcome) -> BTreeMap<String, u64> {
     }
     for (oracle, count) in &counts.looks {
         all.insert(format!("looks: {oracle}"), *count);
+    }
+    for (rule, count) in &counts.passed_over {
+        all.insert(format!("{IGNORED}{rule}"), *count);
     }
     for (mark, count) in &result.marks {
         all.insert(format!("mark: {mark}"), *count);

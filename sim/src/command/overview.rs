@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::campaign::Tally;
-use crate::campaign::sums::{ACKNOWLEDGED, JUDGED, JUDGED_AT_FIRST, UNJUDGED};
+use crate::campaign::sums::{ACKNOWLEDGED, IGNORED, JUDGED, JUDGED_AT_FIRST, UNJUDGED};
 
 /// The title of each line, and its counts: their names in the tally, and in the line.
 const LINES: [(&str, &[(&str, &str)]); 4] = [
@@ -62,6 +62,11 @@ pub(super) fn print(tally: &Tally) {
     if let Some(line) = judged(tally) {
         say!("judged:       {line}");
     }
+    for (name, _, runs) in tally.iter() {
+        if let Some(rule) = name.strip_prefix(IGNORED) {
+            say!("ignored:      {rule}, which {runs} of these seeds broke");
+        }
+    }
 }
 
 /// Prints the errors that each kind of request between nodes has met. Code that handles any other
@@ -102,7 +107,7 @@ fn judged(tally: &Tally) -> Option<String> {
 
     for (name, sum, _) in tally.iter() {
         if let Some(reason) = name.strip_prefix(UNJUDGED) {
-            line.push_str(&format!("\n              not {sum} {reason}"));
+            line.push_str(&format!("\n              not judged: {sum} {reason}"));
         }
     }
     Some(line)
@@ -130,7 +135,7 @@ mod tests {
         });
         insta::assert_snapshot!(judged(&tally).unwrap(), @r"
         96.6 % of these records to the end of their run, 99.9 % when acknowledged
-                      not 100 beyond the promises
+                      not judged: 100 beyond the promises
         ");
     }
 }

@@ -13,6 +13,7 @@ use super::input::{Input, read_text};
 use super::pages::{refuse_overwriting, write_page};
 use super::{Problem, commit, program};
 use crate::campaign::{self, Report};
+use crate::oracle::Acknowledged;
 use crate::plan::drills::COMPARED;
 use crate::plan_file::SavedPlan;
 use crate::run::{How, Outcome, examine};
@@ -261,7 +262,7 @@ fn replay_plan(replay: &Replay, saved: SavedPlan) -> Result<bool, Problem> {
         text: outcome.plan.to_string(),
         result: &outcome.result,
         further_failures: &examined.further_failures,
-        totals: totals(&outcome),
+        totals: totals(&outcome, &examined.extent.records),
         has_passed: outcome.result.failure.is_none(),
     };
     present(replay, &replayed, || page_of(&outcome))?;
@@ -489,7 +490,7 @@ fn last_step(view: &View) -> u64 {
     view.moments.last().map_or(0, |last| last.step)
 }
 
-fn totals(outcome: &Outcome) -> Vec<String> {
+fn totals(outcome: &Outcome, records: &Acknowledged) -> Vec<String> {
     let result = &outcome.result;
     let counts = &outcome.counts;
     let mut lines = vec![format!(
@@ -497,6 +498,16 @@ fn totals(outcome: &Outcome) -> Vec<String> {
         result.simulated, result.events, result.hash, counts.acknowledged, counts.read
     )];
 
+    if records.all > 0 {
+        lines.push(format!(
+            "with those of other clients than producers, {} records were acknowledged, and {} judged",
+            records.all,
+            records.judged()
+        ));
+    }
+    for (reason, count) in &records.unjudged {
+        lines.push(format!("not judged: {count} {}", reason.name()));
+    }
     if outcome.plan.drill().is_some() {
         lines.push("a drill checks its own records, which are not counted here".to_owned());
     }

@@ -159,7 +159,7 @@ pub(super) fn run_and_watch(run: &Run, watch: &mut dyn FnMut(&Report)) -> Result
 pub(super) fn check_rule(only: Option<&str>) -> Result<(), Problem> {
     let Some(only) = only else { return Ok(()) };
     let known: Vec<&str> = crate::oracle::promises().map(|(id, _)| id).collect();
-    if known.contains(&only) {
+    if known.contains(&crate::oracle::current_id(only)) {
         return Ok(());
     }
 
@@ -279,8 +279,9 @@ fn print(
     let seconds = progress.elapsed().as_secs_f64();
     let failed = failures.len();
     say!(
-        "{} seeds from {}, {failed} failed; {seconds:.1} s, {:.0} a minute, {jobs} at a time",
+        "{} {} from {}, {failed} failed; {seconds:.1} s, {:.0} a minute, {jobs} at a time",
         tally.runs,
+        if run.large { "large seeds" } else { "seeds" },
         run.from,
         tally.runs as f64 * 60.0 / seconds.max(0.001)
     );

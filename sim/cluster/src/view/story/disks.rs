@@ -13,6 +13,7 @@ use crate::view::recording::Known;
 
 /// The most files that a sentence names.
 const FILES_MAX: usize = 2;
+const MORE_FILES: &str = "Further files change too.";
 
 impl Narrator<'_> {
     pub(super) fn tell_disk_change(&mut self, change: &DiskChange) {
@@ -67,8 +68,14 @@ impl Narrator<'_> {
         if self.drafts.last().is_some_and(is_of_moment) {
             let draft = self.drafts.last_mut().expect("it was just looked at");
             // Each disk of a machine has files of the same names.
-            if !draft.sentence.contains(&change) {
+            if draft.sentence.contains(&change) || draft.sentence.ends_with(MORE_FILES) {
+                return;
+            }
+
+            if draft.sentence.matches("Also, ").count() + 1 < FILES_MAX {
                 draft.add(&format!("Also, {change}."));
+            } else {
+                draft.add(MORE_FILES);
             }
         } else {
             self.fault("tampering", format!("On {}, {change}", event.node));

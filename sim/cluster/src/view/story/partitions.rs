@@ -81,6 +81,8 @@ pub(super) struct Replica {
     pub synced_at_ns: u64,
     pub high_watermark: i64,
     pub leads: bool,
+    /// The ISR that it knew when it last led. The story may hear of a change later than the leader.
+    pub isr: Vec<i32>,
     /// The highest leader epoch that any process of its node has known.
     pub epoch: i32,
 }
@@ -406,6 +408,7 @@ impl Partition {
                         .insert((record.epoch, record.offset), record.clone());
                 }
             }
+            LogStep::Starts(to) => replica.offsets.start = log.offsets.end.min(*to),
             LogStep::Swaps { offsets, kept } => {
                 replica
                     .records
@@ -445,6 +448,10 @@ impl Replica {
     }
 
     fn follow(&mut self, step: &ReplicaStep) {
+        if let ReplicaStep::Leads { isr, .. } = step {
+            self.isr.clone_from(isr);
+        }
+
         match *step {
             ReplicaStep::Leads { epoch, .. } | ReplicaStep::Follows { epoch, .. } => {
                 self.leads = matches!(step, ReplicaStep::Leads { .. });

@@ -325,6 +325,7 @@ impl Narrator<'_> {
             partition
                 .isr
                 .iter()
+                .filter(|member| own.isr.contains(member))
                 .map(|member| self.node(*member))
                 .filter(lacks),
         );
