@@ -24,7 +24,7 @@ use super::state::written::{Written, batches_in};
 use super::state::{AUDIT, Audit};
 use super::storage::acknowledged_lost;
 use super::topic::settings_asked;
-use super::{ORACLES, Oracle, Rule};
+use super::{ORACLES, Oracle, Rule, current_id};
 use crate::cluster::{Cluster, CoordinatorAudit};
 use crate::excuses::{Circumstance, CurrentExcuses, Excuses, METADATA_LOG, log_in};
 use crate::facts::note_observation;
@@ -158,7 +158,7 @@ impl Judge {
             delayed_logs: Vec::new(),
             turns: Turns::default(),
             broken_step: BrokenStep::default(),
-            only: only.map(str::to_owned),
+            only: only.map(|id| current_id(id).to_owned()),
             tick: 0,
         };
         Judge {
@@ -188,7 +188,8 @@ impl Judge {
     /// # Panics
     /// If no oracle has one of these ids.
     pub fn suspend(&self, rules: &[&str]) {
-        for id in rules {
+        let rules = Vec::from_iter(rules.iter().map(|id| current_id(id)));
+        for id in &rules {
             let exists = ORACLES.iter().any(|oracle| oracle.rule.id == *id);
             assert!(exists, "no oracle is called `{id}`");
         }

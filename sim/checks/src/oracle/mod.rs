@@ -155,7 +155,6 @@ oracles! {
     group::missed_by_group,
     model::offsets,
     group::coordinator_state,
-    tier::retained,
     tier::covered,
     tier::garbage,
     tier::local_limit,
@@ -197,8 +196,18 @@ pub fn promises() -> impl Iterator<Item = (&'static str, &'static str)> {
     of_oracles.chain(of_drills)
 }
 
+/// The id of the rule that checks the promise of `id` today. A rule that has become part of another
+/// one keeps its name for commands and saved plans.
+pub fn current_id(id: &str) -> &str {
+    match id {
+        "tier-retained" => model::deletion::RETAINED.id,
+        _ => id,
+    }
+}
+
 /// The promise of the check `id`.
 pub(crate) fn promise_of(id: &str) -> Option<&'static str> {
+    let id = current_id(id);
     let (_, promise) = promises().find(|(known, _)| *known == id)?;
     Some(promise)
 }

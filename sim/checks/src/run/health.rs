@@ -3,10 +3,12 @@
 
 use std::time::Duration;
 
+use milena_batch::Batch;
 use milena_log::names::is_rescue_dir;
 use milena_metadata::{ConfigResource, Image};
 use milena_placement_rules::throttle::Marks;
 use milena_runtime::Runtime;
+use milena_world::DiskControl;
 
 use super::wait::{POLL_INTERVAL, TIMEOUT, last_client, until};
 use crate::oracle::direct::SET_ASIDE;
@@ -64,13 +66,26 @@ pub(super) fn check_nothing_set_aside(context: &RunContext, plan: &Plan) {
         is_rescue_dir(name) && lossless.any(|tp| name.starts_with(&format!("{tp}.")))
     };
     for member in context.cluster.members() {
-        let mut names = member.disks().flat_map(|disk| disk.durable_names(""));
-        let result = match names.find(is_needless) {
+        let mut names = member.disks().flat_map(|disk| {
+            let names = disk.durable_names("").into_iter().filter(is_needless);
+            Vec::from_iter(names.filter(|name| has_records(&disk, name)))
+        });
+        let result = match names.next() {
             Some(name) => Err(format!("{} has set aside {name}", member.node.name())),
             None => Ok(()),
         };
         context.judge.check(&SET_ASIDE, result);
     }
+}
+
+/// Whether a file in the folder `dir` begins with an intact batch. A move to another disk also
+/// leaves the torn ends there that a recovery has kept.
+fn has_records(disk: &DiskControl, dir: &str) -> bool {
+    disk.durable_names(dir).iter().any(|name| {
+        let content = disk.contents(&format!("{dir}/{name}")).unwrap_or_default();
+        let first = Batch::split_first(&mut content.into());
+        matches!(first, Ok(Some(batch)) if batch.check_crc().is_ok())
+    })
 }
 
 /// Requires that the moves of healing end, and leave no throttle and no ledger behind.

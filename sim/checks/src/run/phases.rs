@@ -488,10 +488,16 @@ async fn elect_uncleanly(context: &RunContext, plan: &Plan) -> Result<(), String
     };
     until(context, "a broker stays fenced", are_all_back).await?;
 
+    // The controller may still be comparing the logs of replicas that have crashed.
+    let mut leaderless = context.cluster.new_leaderless_partitions().await;
+    if !leaderless.is_empty() {
+        runtime.sleep(context.failover()).await;
+        leaderless = context.cluster.new_leaderless_partitions().await;
+    }
+
     let lossy = plan
         .partitions()
         .filter(|tp| plan.may_lose_records(tp.topic));
-    let leaderless = context.cluster.new_leaderless_partitions().await;
     for tp in lossy.chain(leaderless) {
         let named = [TopicPartition {
             topic: tp.topic(),

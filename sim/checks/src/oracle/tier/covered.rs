@@ -39,10 +39,24 @@ impl Oracle for Covered {
 
         check_from(partition, self.trimmed.deletable_below(partition.tp))?;
         if partition.is_at_rest {
-            check_from_log_start(partition)?;
+            let requested = self.trimmed.requested_below(partition.tp);
+            check_from_log_start(&without_trimmed_replicas(partition, requested))?;
         }
         Ok(())
     }
+}
+
+/// Leaves out the replicas that lack only what a client has asked to delete. A former leader may
+/// have done so without being heard, and then starts later than its successor. The replica that has
+/// most always stays, since the leader needs all from its own start on.
+fn without_trimmed_replicas(partition: &TieredPartition, requested: Offset) -> TieredPartition {
+    let earliest = partition.replicas.iter().map(|log| log.start()).min();
+
+    let mut judged = partition.clone();
+    judged
+        .replicas
+        .retain(|log| log.start() > requested || Some(log.start()) == earliest);
+    judged
 }
 
 pub(super) fn check_from_log_start(partition: &TieredPartition) -> Result<(), String> {
@@ -84,7 +98,31 @@ fn check_from(partition: &TieredPartition, start: Offset) -> Result<(), String> 
 
 #[cfg(test)]
 mod tests {
+    use milena_types::Offset;
+
+    use crate::observation::Observation;
+    use crate::oracle::history::TP;
     use crate::oracle::tier::history::*;
+
+    #[test]
+    fn only_a_second_replica_may_lack_what_was_to_be_deleted() {
+        let asked = |to: i64| {
+            [Observation::DeleteAsked {
+                tp: TP,
+                to: Offset(to),
+            }]
+        };
+        let mut state = partition();
+        state.stored.remove(0);
+        assert_eq!(
+            fires_with_retention(&asked(20), state.clone()),
+            ["tier-covered"]
+        );
+
+        state.replicas.push(local(&[(0, 200), (20, 100)]));
+        assert!(fires_with_retention(&asked(20), state.clone()).is_empty());
+        assert_eq!(fires_with_retention(&asked(19), state), ["tier-covered"]);
+    }
 
     #[test]
     fn a_gap_in_the_store_is_reported_and_an_overlap_is_not() {

@@ -8,7 +8,6 @@ mod history;
 pub(super) mod local_limit;
 pub(super) mod memory;
 pub(super) mod recalled;
-pub(super) mod retained;
 
 use crate::observation::TieredPartition;
 

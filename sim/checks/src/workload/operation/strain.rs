@@ -13,7 +13,7 @@ use milena_client::{
 };
 use milena_metadata::Partition;
 use milena_runtime::{Runtime, select};
-use milena_types::{Offset, PartitionIndex, TopicName};
+use milena_types::{NodeId, Offset, PartitionIndex, TopicName};
 use milena_world::{DiskEffect, DiskFault, DiskOp, DiskPrices, DiskProfile, Ratio, Salt};
 
 use crate::cluster::Cluster;
@@ -164,10 +164,14 @@ impl Trial {
     async fn get_past_fault(&self) -> Checked {
         let sick = self.create(TOPIC, 3, 3).await?;
         let check = async {
-            self.until_prompt().await;
-
+            let controllers = self.until_prompt().await;
             self.create(LATER_TOPIC, self.cluster.plan().nodes.into(), 2)
                 .await?;
+
+            // A new controller learns who is sick only from the next heartbeats.
+            if self.active_controllers() != controllers {
+                return Ok(());
+            }
             let partitions = self.partitions(|name| name == LATER_TOPIC);
             if partitions
                 .iter()
@@ -184,8 +188,9 @@ impl Trial {
         }
     }
 
-    /// Waits until each partition keeps taking records, and serving its oldest, within a second.
-    async fn until_prompt(&self) {
+    /// Waits until each partition keeps taking records, and serving its oldest, within a second, and
+    /// under the same active controllers. Returns those.
+    async fn until_prompt(&self) -> Vec<NodeId> {
         let world = &self.cluster.world;
         let config = ProducerConfig {
             request_timeout: 5 * SECOND,
@@ -194,6 +199,7 @@ impl Trial {
         let producer = Producer::new(&self.client, config);
 
         let mut prompt_since = world.now();
+        let mut controllers = self.active_controllers();
         while world.now() < prompt_since + PROMPT_TIME {
             for partition in (0..3).map(PartitionIndex) {
                 let began = world.now();
@@ -203,7 +209,20 @@ impl Trial {
                 }
             }
             world.sleep(SECOND / 2).await;
+
+            let before = std::mem::replace(&mut controllers, self.active_controllers());
+            if before != controllers {
+                prompt_since = world.now();
+            }
         }
+        controllers
+    }
+
+    /// There are two while one has not learnt that it was replaced.
+    fn active_controllers(&self) -> Vec<NodeId> {
+        let is_active = |node: &Cluster| node.voters().is_some_and(|(_, leads)| leads);
+        let active = self.cluster.nodes().filter(is_active);
+        active.map(|node| node.node_id()).collect()
     }
 
     async fn write_and_read(&self, producer: &Producer, partition: PartitionIndex) -> Checked {
