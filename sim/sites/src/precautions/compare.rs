@@ -9,7 +9,7 @@ use milena_mirror_rules::{CopyError, MirrorReport};
 use milena_sim_cluster::plan::Plan;
 use milena_sim_cluster::plan::drills::COMPARED;
 use milena_sim_cluster::plan::security::SPARE_TOPICS;
-use milena_sim_cluster::plan::topics::ALTERED;
+use milena_sim_cluster::plan::topics::{ADMIN_TOPICS, ALTERED};
 use milena_types::Isolation::ReadCommitted;
 use milena_types::{Offset, Timestamp, TopicPartition};
 
@@ -86,6 +86,7 @@ impl Original {
 
             match copy.progress.error {
                 Some(CopyError::Recreated) if log.is_recreated => {}
+                Some(CopyError::Deleted) if log.may_be_deleted() => {}
                 Some(CopyError::Compacted(_)) if log.is_compacted => {}
                 Some(CopyError::Gap(_)) if log.start.get() > copy.end => {}
                 None if copy.progress.is_checked && copy.committed >= log.end.get() => {
@@ -114,6 +115,14 @@ impl Original {
 }
 
 impl Log {
+    /// Whether its topic is one of `admin-requests`, which goes on when the other clients have ended.
+    fn may_be_deleted(&self) -> bool {
+        let name = self.at.topic.as_str();
+        ADMIN_TOPICS
+            .map(Plan::topic_name)
+            .any(|topic| topic == name)
+    }
+
     /// Those of `records` that are within this log, and that no cleaner may remove.
     fn contents(&self, records: &[Record]) -> Vec<Content> {
         let within = records
