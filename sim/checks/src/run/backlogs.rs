@@ -250,6 +250,14 @@ impl Survey<'_> {
 
     fn add_queues(&mut self, leader: &Replica) {
         let now = self.context.cluster.world.now();
+
+        // The jobs may be in the store, and a call to it that hangs ends only with its timeout.
+        let settings = leader.snapshot.settings.get(&leader.partition.id.topic_id);
+        let is_tiered = settings.is_some_and(|settings| settings.tiering.is_enabled);
+        if is_tiered && now < self.context.cluster.bucket().hangs_until() {
+            return;
+        }
+
         let broker = (leader.node, leader.machine);
         for (group, turns) in self.turns.asking_groups(broker, leader.partition.id, now) {
             // An open transaction may keep the other groups waiting.
@@ -339,7 +347,7 @@ mod tests {
     use milena_world::run_with;
 
     use super::*;
-    use crate::run::{How, drive};
+    use crate::run::{How, Tallies, drive};
 
     /// The failure of a run in which each `task` of `machine` stands still from `from_ms` on, although
     /// no fault holds it. The plans end with a restart, which frees a node's task.
@@ -351,7 +359,7 @@ mod tests {
     ) -> String {
         let plan: Plan = format!("milena-plan form=2\n{lines}\n").parse().unwrap();
         let result = run_with(options_of(&plan, false), move |world| async move {
-            let run = drive(world.clone(), plan, How::default(), Arc::default());
+            let run = drive(world.clone(), plan, How::default(), Tallies::default());
             let stuck = async {
                 world.sleep(Duration::from_millis(from_ms)).await;
                 let node = world.node(machine);

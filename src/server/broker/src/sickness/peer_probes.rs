@@ -104,7 +104,7 @@ impl PeerProbes {
             self.runtime.sleep(RETRY_DELAY).await;
         }
 
-        self.unreachable.with_now(|all| all.remove(&peer.get()));
+        self.unreachable.with(|all| all.remove(&peer.get())).await;
         self.suspects.with(|all| all.remove(&peer)).await;
     }
 
