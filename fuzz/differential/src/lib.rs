@@ -1,1 +1,0 @@
-//! An empty library. The comparison with the `kafka-protocol` crate is in `tests/`.
