@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 from harness.cluster import CLUSTER_ID, replication
-from harness.lab import Command, Process
+from harness.container import with_memory_limit
+from harness.lab import Process
 from harness.link import Link, errors, request
 from harness.schema import Message
 from harness.servers import Servers, running
@@ -159,22 +160,11 @@ def test_a_wildcard_without_an_advertised_address_is_named(node: Servers) -> Non
         assert "set advertised.listeners" in formatted.stderr
 
 
-def with_memory_limit(command: Command) -> Command:
-    """The program reads a limit of 256 MiB, from files that only it sees."""
-    script = (
-        "(mount -t tmpfs none /sys/fs/cgroup && cd /sys/fs/cgroup && mkdir memory"
-        f' && echo {256 * MIB} | tee memory.max >memory/memory.limit_in_bytes) && exec "$@"'
-    )
-    return ["unshare", "--map-root-user", "--mount", "sh", "-c", script, "sh", *command]
-
-
 @pytest.mark.parametrize("is_size_set", [False, True])
 def test_a_small_container_takes_a_huge_request_if_its_size_is_set(node: Servers, is_size_set: bool) -> None:
-    if not shutil.which("unshare") or subprocess.run(with_memory_limit(["true"]), check=False).returncode:
-        pytest.skip("this user cannot create a mount namespace")
     if is_size_set:
         configure(node, f"socket.request.max.bytes={100 * MIB}")
-    command = node.command(1) if node.kafkas else with_memory_limit(node.command(1))
+    command = node.command(1) if node.kafkas else with_memory_limit(node.command(1), 256 * MIB)
     node.processes[1] = Process(node.lab, "1", command, env={**node.env, "TOOL_HEAP": "256m"})
     node.wait(1)
 

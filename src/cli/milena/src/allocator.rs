@@ -7,6 +7,7 @@
 #![expect(unsafe_code, reason = "an allocator has no safe interface")]
 
 use std::alloc::{GlobalAlloc, Layout, System};
+use std::ffi::{c_int, c_long};
 use std::sync::OnceLock;
 
 use libmimalloc_sys::mi_malloc;
@@ -26,6 +27,25 @@ struct BySize;
 pub fn leave_large_buffers_to_glibc() {
     // musl would map and unmap each of them.
     LARGE_TO_SYSTEM.get_or_init(|| cfg!(target_env = "gnu"));
+}
+
+/// Makes both allocators return freed memory to the system at once. A busy node otherwise keeps about
+/// 40 MiB more. It costs page faults, so it is for small containers. Call it before any thread starts.
+pub fn keep_nothing_for_later() {
+    /// `mi_option_purge_delay` in `mimalloc.h`. The crate has no name for it.
+    const PURGE_DELAY: c_int = 15;
+    unsafe extern "C" {
+        fn mi_option_set(option: c_int, value: c_long);
+    }
+
+    // SAFETY: both calls only store a number, and no other thread allocates yet.
+    unsafe {
+        mi_option_set(PURGE_DELAY, 0);
+
+        // By default glibc raises this size to that of the largest block that was freed.
+        #[cfg(target_env = "gnu")]
+        libc::mallopt(libc::M_MMAP_THRESHOLD, LARGE_BYTES as c_int);
+    }
 }
 
 fn is_for_system(size: usize) -> bool {

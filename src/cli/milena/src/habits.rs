@@ -16,6 +16,8 @@ const HINTS: &[(&str, &[&str], &str)] = &[
     ("", &["-F", "--producer.config", "--consumer.config"], "name the file with --command-config"),
     ("", &["--producer-property", "--consumer-property"], "set a property with -X KEY=VALUE"),
     ("", &["security"], "use milena acl, or milena user"),
+    ("start", &["start"], "use milena serve"),
+    ("status", &["status"], "use milena doctor, or milena cluster brokers"),
     ("cluster", &["info", "metadata"], "use milena cluster brokers"),
     ("cluster", &["logdirs"], "use milena topic sizes"),
     ("cluster", &["quotas"], "use milena quota"),
@@ -42,6 +44,7 @@ const HINTS: &[(&str, &[&str], &str)] = &[
     ("topic", &["alter-config", "--add-config"], "use milena topic alter TOPIC --set KEY=VALUE"),
     ("topic", &["-t", "--topic"], "the topic takes no option, as in milena topic describe TOPIC"),
     ("topic", &["--replicas"], "use --replication-factor"),
+    ("topic create", &["--config"], "use --set KEY=VALUE"),
     ("topic alter", &["--partitions"], "use milena topic add-partitions TOPIC --total NUMBER"),
     ("topic alter", &["--config", "--delete-config"], "use --set KEY=VALUE, or --unset KEY"),
 ];

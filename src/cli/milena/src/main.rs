@@ -38,6 +38,9 @@ fn main() -> ExitCode {
         Command::Serve(_) | Command::Backup(_) | Command::BackupServer(_)
     ) {
         allocator::leave_large_buffers_to_glibc();
+        if input::memory::is_tight() {
+            allocator::keep_nothing_for_later();
+        }
     }
 
     let result = logging::start().and_then(|()| run(cli));

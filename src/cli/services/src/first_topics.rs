@@ -51,7 +51,7 @@ impl FirstTopics {
             let entry = entry.trim().trim_matches(['"', '\'']);
             if !entry.is_empty() {
                 let topic = parse(entry).ok_or_else(|| {
-                    format!("{CREATE_TOPICS}: `{entry}` is not NAME:PARTITIONS:REPLICAS[:POLICY]")
+                    format!("{CREATE_TOPICS}: `{entry}` is not NAME:PARTITIONS:REPLICAS[:POLICY] with any --config=KEY=VALUE behind it")
                 })?;
                 missing.push((CREATE_TOPICS, topic));
             }
@@ -136,10 +136,74 @@ fn parse(entry: &str) -> Option<NewTopic> {
     };
 
     let mut topic = NewTopic::new(name.as_str(), number()?, number()?.try_into().ok()?);
-    if let Some(policy) = parts.next().filter(|policy| !policy.is_empty()) {
-        topic
-            .configs
-            .push(("cleanup.policy".to_owned(), policy.to_owned()));
-    }
+    topic.configs = settings_in(parts.next().unwrap_or_default())?;
     Some(topic)
+}
+
+/// The fourth field: a cleanup policy, and further settings as `kafka-topics` takes them. Other images
+/// pass the field on to that tool, so people put them there.
+fn settings_in(field: &str) -> Option<Vec<(String, String)>> {
+    let mut settings = Vec::new();
+    let (policy, options) = field.split_at(field.find("--").unwrap_or(field.len()));
+    if !policy.trim().is_empty() {
+        settings.push(("cleanup.policy".to_owned(), policy.trim().to_owned()));
+    }
+
+    let mut words = options.split_whitespace();
+    while let Some(word) = words.next() {
+        let setting = match word {
+            "--config" => words.next()?,
+            _ => word.strip_prefix("--config=")?,
+        };
+        let (key, value) = setting.split_once('=')?;
+        settings.push((key.to_owned(), value.to_owned()));
+    }
+    Some(settings)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn settings(entry: &str) -> Option<Vec<String>> {
+        let settings = parse(entry)?.configs.into_iter();
+        Some(
+            settings
+                .map(|(key, value)| format!("{key}={value}"))
+                .collect(),
+        )
+    }
+
+    #[test]
+    fn the_fourth_field_may_have_settings_behind_the_policy() {
+        let entry =
+            "parcels:2:1:delete --config=retention.ms=90000 --config segment.bytes=20000000";
+        let expected = [
+            "cleanup.policy=delete",
+            "retention.ms=90000",
+            "segment.bytes=20000000",
+        ];
+        assert_eq!(settings(entry).unwrap(), expected);
+        assert_eq!(settings("a:1:1:--config=x=1").unwrap(), ["x=1"]);
+        assert_eq!(
+            settings("a:1:1:compact,delete").unwrap(),
+            ["cleanup.policy=compact,delete"]
+        );
+        assert_eq!(
+            settings("a:1:1:compact, delete").unwrap(),
+            ["cleanup.policy=compact, delete"]
+        );
+        assert_eq!(settings("a:1:1:"), Some(Vec::new()));
+    }
+
+    #[test]
+    fn any_other_option_is_refused() {
+        for entry in [
+            "a:1:1:delete --force",
+            "a:1:1:delete --config",
+            "a:1:1:delete --config=x",
+        ] {
+            assert_eq!(settings(entry), None, "{entry}");
+        }
+    }
 }

@@ -1,9 +1,9 @@
 //! The forms that settings choose for numbers, bytes and times.
 
+use crate::tables::value::to_hex;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use milena_connect_api::{DATE, Schema, Type, Value};
-use milena_connect_tables::value::to_hex;
 use milena_text::date::iso::{format_date, push_time};
 
 const DAY_MICROS: i64 = 86_400_000_000;

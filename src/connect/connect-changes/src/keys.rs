@@ -1,8 +1,8 @@
 //! Debezium's configuration keys that mean the same for every database.
 
+use crate::tables::keys::unsupported;
 use milena_connect_api::KeyType::{Boolean, Int, List, Long, Password, String as Text};
 use milena_connect_api::{Config, Key, Problem};
-use milena_connect_tables::keys::unsupported;
 
 const ADJUSTMENTS: &[&str] = &["none", "avro", "avro_unicode"];
 

@@ -15,4 +15,5 @@ pub mod layout;
 pub mod marks;
 pub mod names;
 pub mod settings;
+pub mod tables;
 pub mod tally;

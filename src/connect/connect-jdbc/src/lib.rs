@@ -12,8 +12,8 @@ mod vendor;
 use std::sync::Arc;
 
 use milena_connect_api::{Plugin, Validator};
-use milena_connect_tables::keys::Flavor;
-use milena_connect_tables::plugin;
+use milena_connect_changes::tables::keys::Flavor;
+use milena_connect_changes::tables::plugin;
 
 use crate::sink::ByUrl;
 

@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 
 use milena_connect_api::{Config, Problem};
+use milena_connect_changes::tables::keys::Flavor;
+use milena_connect_changes::tables::parameters::{self, Role, Support};
+use milena_connect_changes::tables::zones::is_utc;
 use milena_connect_mysql::connection::TLS_PARAMETERS;
-use milena_connect_tables::keys::Flavor;
-use milena_connect_tables::parameters::{self, Role, Support};
-use milena_connect_tables::zones::is_utc;
 use milena_text::date::iso::{format_offset, parse_offset};
 use milena_zone::Zone;
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use milena_connect_api::{Config, Problem};
+use milena_connect_changes::tables::parameters::decoded;
 use milena_connect_mysql::connection::{Login, Tls};
-use milena_connect_tables::parameters::decoded;
 
 use crate::mysql_parameters::Parameters;
 

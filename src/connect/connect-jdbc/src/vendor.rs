@@ -1,8 +1,8 @@
 //! The two databases, and which of them a configuration names. Pure.
 
 use milena_connect_api::{Config, Problem};
+use milena_connect_changes::tables::parameters::Judge;
 use milena_connect_mysql::connection::quote_name;
-use milena_connect_tables::parameters::Judge;
 use postgres_protocol::escape::escape_identifier;
 
 #[derive(Clone, Copy, PartialEq, Debug)]

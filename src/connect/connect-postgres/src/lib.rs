@@ -20,9 +20,9 @@ pub mod url;
 use std::sync::Arc;
 
 use milena_connect_api::{Plugin, Validator};
-use milena_connect_tables::keys::{Flavor, invalid, unsupported};
-use milena_connect_tables::value::{integer, to_hex};
-use milena_connect_tables::{plugin, unavailable};
+use milena_connect_changes::tables::keys::{Flavor, invalid, unsupported};
+use milena_connect_changes::tables::value::{integer, to_hex};
+use milena_connect_changes::tables::{plugin, unavailable};
 use postgres_protocol::escape::escape_identifier;
 pub use sink::Postgres;
 #[doc(hidden)]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_connect_api::{Config, Problem};
-use milena_connect_tables::parameters::{self, Role, Support, decoded};
+use milena_connect_changes::tables::parameters::{self, Role, Support, decoded};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::connection::Login;

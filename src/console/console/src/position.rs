@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_admin::offsets::{LogOffsets, Target, look_up, new_offset};
 use milena_client::Client;
-use milena_offsets::{LogOffsets, Target, look_up, new_offset};
 use milena_types::{Offset, Timestamp, TopicPartition};
 
 use crate::error::{Error, Result};

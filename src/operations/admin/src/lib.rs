@@ -5,7 +5,10 @@
 
 pub mod acls;
 pub mod connectors;
+pub mod dead_letters;
 pub mod keys;
+pub mod migration;
+pub mod offsets;
 pub mod quotas;
 pub mod records;
 pub mod reply;

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use milena_client::{Client, ClientError, Configured};
+use milena_healing_rules::placement::Broker;
 use milena_history::{Answer, Question};
 use milena_metadata::BrokerCondition;
-use milena_placement_rules::Broker;
 use milena_runtime::select;
 use milena_types::NodeId;
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_client::{Client, Cluster, Move, Reassignment};
-use milena_placement_rules::{Broker, plan_drain};
+use milena_healing_rules::placement::{Broker, plan_drain};
 use milena_types::{NodeId, TopicPartition};
 
 use super::{brokers, cordon};

@@ -1,6 +1,6 @@
 //! The procedures that keep a running cluster in shape, for the command line, the console and the
 //! simulator. They keep no state: each run asks the cluster, and so continues an interrupted one.
-//! Their rules are in `milena-placement-rules`.
+//! Their rules are in `milena_healing_rules::placement`.
 
 pub mod balance;
 pub mod brokers;

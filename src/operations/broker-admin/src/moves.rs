@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_client::{Client, ClientError, Cluster, Move, PartitionInfo, Reassignment};
-use milena_placement_rules::{Placed, PlannedMove};
+use milena_healing_rules::placement::{Placed, PlannedMove};
 use milena_runtime::select;
 use milena_types::{NodeId, TopicPartition};
 

@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::placement::Cause;
 use milena_history::{EventKind, NewEvent, Subject};
 use milena_metadata::Image;
-use milena_placement_rules::Cause;
 use milena_types::{NodeId, PartitionIndex};
 
 use crate::ledger::{Ledger, move_of, without};

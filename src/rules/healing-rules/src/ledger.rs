@@ -7,8 +7,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::placement::{Cause, PlannedMove};
 use milena_metadata::{Image, Partition};
-use milena_placement_rules::{Cause, PlannedMove};
 use milena_types::{NodeId, PartitionIndex, TopicIdPartition, TopicPartition};
 
 /// Nodes of earlier releases do not warn of keys with this prefix.

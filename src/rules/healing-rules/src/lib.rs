@@ -3,7 +3,7 @@
 //! Healing works in rounds:
 //! 1. [`Attendance`] learns from heartbeats which brokers serve, and how full their disks are.
 //! 2. [`Healer::round`] plans from a copy of that and of the image. This grows with the cluster, so
-//!    it runs outside the controller's task. The planner is that of `milena-placement-rules`.
+//!    it runs outside the controller's task. The planner is in [`placement`].
 //! 3. [`Step::decide`] turns the first moves of the plan into records, in the controller's task,
 //!    unless the cluster has changed meanwhile. Moves, their throttle and the ledger that says whose
 //!    they are go into one decision, so the next controller finds all of them or none.
@@ -14,6 +14,7 @@
 mod attendance;
 mod events;
 mod ledger;
+pub mod placement;
 mod progress;
 mod round;
 mod status;

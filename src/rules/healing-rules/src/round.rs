@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::placement::{Cause, HealingPlan, plan_healing};
 use milena_config::{HealingConfig, HealingHold, HealingMode, Settings};
 use milena_history::{NewEvent, Subject};
 use milena_metadata::Partition;
-use milena_placement_rules::{Cause, HealingPlan, plan_healing};
 use milena_types::{Instant, NodeId};
 
 use crate::events::event;

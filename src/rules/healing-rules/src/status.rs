@@ -1,7 +1,7 @@
 //! What healing plans and does, as the active controller tells its clients.
 
+use crate::placement::Cause;
 use milena_config::{HealingHold, HealingMode};
-use milena_placement_rules::Cause;
 use milena_types::NodeId;
 use serde::{Deserialize, Serialize};
 

@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::placement::Cause;
 use milena_config::HealingConfig;
 use milena_history::{NewEvent, Subject};
 use milena_machine::{Decide, Now};
 use milena_metadata::{
     ConfigResource, Image, LeaderRecovery, Metadata, Partition, Request, RequestInput,
 };
-use milena_placement_rules::Cause;
 use milena_probe::{always, sometimes};
 use milena_types::{NodeId, PartitionEpoch, TopicIdPartition};
 use milena_wire::Str;

@@ -7,9 +7,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::placement::{Broker, Cause, Condition, Disk, Placed};
 use milena_config::HealingConfig;
 use milena_metadata::{DiskUsage, Image, Partition};
-use milena_placement_rules::{Broker, Cause, Condition, Disk, Placed};
 use milena_types::{Instant, NodeId, TopicId, TopicIdPartition, TopicPartition, Uuid};
 
 use crate::attendance::Attendance;

@@ -6,9 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::placement::PlannedMove;
+use crate::placement::throttle::{LISTS, Marks, RATES, entries_for};
 use milena_metadata::{ConfigResource, Image};
-use milena_placement_rules::PlannedMove;
-use milena_placement_rules::throttle::{LISTS, Marks, RATES, entries_for};
 use milena_types::NodeId;
 use milena_wire::Str;
 use milena_wire::messages::config_record::ConfigRecord;

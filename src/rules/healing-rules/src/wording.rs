@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::time::Duration;
 
-use milena_placement_rules::{Cause, HealingPlan};
+use crate::placement::{Cause, HealingPlan};
 
 use crate::status::Problem;
 use crate::survey::Survey;

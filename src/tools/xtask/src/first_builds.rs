@@ -70,19 +70,19 @@ fn first_builds(crates: &[Crate]) -> [FirstBuild; 3] {
         FirstBuild {
             command: "cargo milena",
             selection: format!("{broker} --edges no-dev"),
-            package_count: 342,
+            package_count: 338,
             unneeded: &["apache-avro", "milena-sql", "milena-streams-core"],
         },
         FirstBuild {
             command: "cargo sim",
             selection: format!("{simulator} --edges no-dev"),
-            package_count: 336,
+            package_count: 334,
             unneeded: &["apache-avro", "object_store", "reqwest"],
         },
         FirstBuild {
             command: "cargo test",
             selection: tested,
-            package_count: 366,
+            package_count: 364,
             unneeded: &["apache-avro", "object_store", "reqwest"],
         },
     ]

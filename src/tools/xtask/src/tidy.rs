@@ -27,6 +27,10 @@ const PLAIN_LOCKS: &[&str] = &[
     "src/connect/connect/src/topic_pattern.rs",
     // a flag that is written under the lock of the file, and may be outdated as soon as it is read
     "src/storage/log/src/directory/reserve.rs",
+    // numbers that only rise; an outdated one only keeps a folder longer
+    "src/storage/log/src/directory/journal_progress.rs",
+    // a flag that is set under the lock of the state, which has the same fact
+    "src/server/broker/src/partition/mod.rs",
     // a flag that cancels a computation
     "src/sql/sql-core/src/eval/work.rs",
     // a flag that is written under the lock of the snapshot

@@ -1,7 +1,7 @@
 //! `milena migrate check`: in which ways a Kafka cluster can move to Milena.
 
 use clap::{Args, Subcommand};
-use milena_migration::{Fit, Remarks, Survey, Verdict, Way};
+use milena_admin::migration::{Fit, Remarks, Survey, Verdict, Way};
 use milena_runtime::Runtime;
 use milena_terminal::input::sources::{LocalSources, read_settings};
 use milena_terminal::{Problem, output};

@@ -21,6 +21,9 @@ const MIB: u64 = 1 << 20;
 /// No budget falls below this: it must hold several batches of the default size.
 const BUDGET_MIN: u64 = 4 * MIB;
 
+/// Up to this limit, the freed memory that an allocator keeps for later can be too much.
+const TIGHT_LIMIT: u64 = 384 * MIB;
+
 /// A setting whose default is at most a fraction of the limit.
 pub struct Budget {
     key: &'static str,
@@ -88,7 +91,7 @@ pub const SQL: &[Budget] = &[
 
 /// Adds those of `budgets` to `settings` whose defaults are too large for this process.
 pub fn fit_to_limit(budgets: &[Budget], settings: &mut Vec<Setting>) {
-    let Some(limit) = limit(|path| std::fs::read_to_string(path).ok()) else {
+    let Some(limit) = own_limit() else {
         return;
     };
 
@@ -105,6 +108,15 @@ pub fn fit_to_limit(budgets: &[Budget], settings: &mut Vec<Setting>) {
         // Later settings win, also under another spelling of the key.
         settings.insert(0, setting);
     }
+}
+
+/// Whether this process has so little memory that it must give back at once what it frees.
+pub fn is_tight() -> bool {
+    own_limit().is_some_and(|limit| limit <= TIGHT_LIMIT)
+}
+
+fn own_limit() -> Option<u64> {
+    limit(|path| std::fs::read_to_string(path).ok())
 }
 
 fn lowered(budgets: &[Budget], settings: &[Setting], limit: u64) -> Vec<Setting> {

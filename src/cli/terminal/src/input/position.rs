@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use milena_offsets::Target;
+use milena_admin::offsets::Target;
 use milena_types::{Offset, Timestamp};
 
 use super::ambiguity::{check_duration, check_time};

@@ -24,7 +24,7 @@ const KAFKA_LOGGERS: &[(&str, &[&str])] = &[
     ("kafka.cluster.Partition", &["milena_broker::partition"]),
     (
         "kafka.cluster.Replica",
-        &["milena_broker::replication::leader"],
+        &["milena_broker::partition::leader"],
     ),
     ("kafka.controller", &["milena_controller"]),
     ("kafka.coordinator", COORDINATORS),
@@ -47,7 +47,7 @@ const KAFKA_LOGGERS: &[(&str, &[&str])] = &[
     ("kafka.server.ReplicaFetcherThread", FETCHERS),
     (
         "kafka.server.ReplicaManager",
-        &["milena_broker::replication"],
+        &["milena_broker::replication", "milena_broker::partition"],
     ),
     ("org.apache.kafka", &["milena"]),
     ("org.apache.kafka.controller", &["milena_controller"]),
@@ -67,7 +67,8 @@ const CLEANER: &[&str] = &["milena_broker::maintenance::cleaner", "milena_log::c
 const COORDINATORS: &[&str] = &["milena_coordinator", "milena_broker::coordinators"];
 const FETCHERS: &[&str] = &[
     "milena_broker::replication::fetcher",
-    "milena_broker::replication::follower",
+    "milena_broker::partition::follower",
+    "milena_broker::partition::truncation",
 ];
 const GROUPS: &[&str] = &["milena_broker::coordinators::group_rules"];
 const QUOTAS: &[&str] = &["milena_broker::quotas"];
@@ -80,7 +81,7 @@ const TRANSACTIONS: &[&str] = &[
 const STATE_CHANGES: &[&str] = &[
     "milena_broker::metadata_updates",
     "milena_broker::replication::isr_changes",
-    "milena_broker::replication::leader",
+    "milena_broker::partition::leader",
 ];
 
 /// The targets of a node that Kafka has no name for.

@@ -9,11 +9,11 @@ mod tests;
 mod values;
 
 use milena_connect_api::{BoxFuture, Config, Context, Error, Opening, Problem, Sink};
+use milena_connect_changes::tables::keys::{Flavor, invalid};
+use milena_connect_changes::tables::parameters::Judge;
+use milena_connect_changes::tables::plugin::Database;
+use milena_connect_changes::tables::settings::Settings;
 use milena_connect_postgres::Postgres;
-use milena_connect_tables::keys::{Flavor, invalid};
-use milena_connect_tables::parameters::Judge;
-use milena_connect_tables::plugin::Database;
-use milena_connect_tables::settings::Settings;
 
 use self::task::{Server, Task};
 use crate::mysql_url;

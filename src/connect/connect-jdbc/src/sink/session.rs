@@ -1,10 +1,10 @@
 //! The time zone and the `sql_mode` of the sink's session with MySQL.
 
 use milena_connect_api::{Config, Context, Error, Problem, Result};
+use milena_connect_changes::tables::keys::Flavor;
+use milena_connect_changes::tables::settings::{InsertMode, Settings};
+use milena_connect_changes::tables::zones::{Zones, is_utc};
 use milena_connect_mysql::connection::Connection;
-use milena_connect_tables::keys::Flavor;
-use milena_connect_tables::settings::{InsertMode, Settings};
-use milena_connect_tables::zones::{Zones, is_utc};
 use milena_zone::Zone;
 
 use crate::mysql_parameters::{ConnectionZone, Parameters};

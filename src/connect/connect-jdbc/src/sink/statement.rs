@@ -1,11 +1,11 @@
 //! The SQL of the sink for MySQL. Names are always quoted. Pure.
 
 use milena_connect_api::{Error, Result, Value};
+use milena_connect_changes::tables::evolution::{Columns, Dialect};
+use milena_connect_changes::tables::row::{Action, Cell, Content, Row};
+use milena_connect_changes::tables::settings::{InsertMode, Settings};
+use milena_connect_changes::tables::zones::Zones;
 use milena_connect_mysql::connection::quote_name;
-use milena_connect_tables::evolution::{Columns, Dialect};
-use milena_connect_tables::row::{Action, Cell, Content, Row};
-use milena_connect_tables::settings::{InsertMode, Settings};
-use milena_connect_tables::zones::Zones;
 
 use super::values;
 

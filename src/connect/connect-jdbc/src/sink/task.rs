@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use milena_connect_api::{BoxFuture, Context, Error, Ownership, Result, Sink, SinkRecord};
+use milena_connect_changes::tables::evolution::{self, Columns};
+use milena_connect_changes::tables::keys::{Flavor, invalid};
+use milena_connect_changes::tables::row::{Action, Row, Rows};
+use milena_connect_changes::tables::settings::Settings;
 use milena_connect_mysql::connection::{Connection, Failure};
-use milena_connect_tables::evolution::{self, Columns};
-use milena_connect_tables::keys::{Flavor, invalid};
-use milena_connect_tables::row::{Action, Row, Rows};
-use milena_connect_tables::settings::Settings;
 
 use super::statement::{self, MySqlDialect, Script};
 use super::{fence, session};

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use milena_connect_api::{
     Config, DATE, Data, Error, Field, Origin, Record, Schema, SinkRecord, Type, Value,
 };
-use milena_connect_tables::evolution::{self, Columns};
-use milena_connect_tables::keys::Flavor;
-use milena_connect_tables::row::Rows;
-use milena_connect_tables::settings::Settings;
-use milena_connect_tables::unavailable::PLACEHOLDER;
+use milena_connect_changes::tables::evolution::{self, Columns};
+use milena_connect_changes::tables::keys::Flavor;
+use milena_connect_changes::tables::row::Rows;
+use milena_connect_changes::tables::settings::Settings;
+use milena_connect_changes::tables::unavailable::PLACEHOLDER;
 use proptest::prelude::*;
 
 use super::statement::{self, MySqlDialect, Script};

@@ -4,11 +4,13 @@
 //! other text is hexadecimal. So no value can end its literal, whatever the server's `sql_mode` is.
 
 use milena_connect_api::{Schema, Type, Value};
+use milena_connect_changes::tables::keys::Flavor;
+use milena_connect_changes::tables::logical::{
+    Logical, days_and_micros, known_logical, logical_in,
+};
+use milena_connect_changes::tables::value::{integer, to_hex};
+use milena_connect_changes::tables::zones::Zones;
 use milena_connect_postgres::calendar::DAY;
-use milena_connect_tables::keys::Flavor;
-use milena_connect_tables::logical::{Logical, days_and_micros, known_logical, logical_in};
-use milena_connect_tables::value::{integer, to_hex};
-use milena_connect_tables::zones::Zones;
 use milena_text::date::Calendar;
 use milena_text::date::iso::{push_date, push_time};
 use milena_text::decimal::Decimal;

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use milena_connect_api::{
     BoxFuture, Config, Context, Open, Plugin, Problem, Result, Source, Validator,
 };
-use milena_connect_tables::parameters::{self, Role};
+use milena_connect_changes::tables::parameters::{self, Role};
 
 use self::cursor::Cursor;
 use self::query::Query;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use milena_connect_api::{Config, Error, Problem};
-use milena_connect_tables::zones::database_zone;
+use milena_connect_changes::tables::zones::database_zone;
 use milena_text::pattern::{Pattern, quote};
 
 use super::column::{Granularity, Mapping, Numeric};

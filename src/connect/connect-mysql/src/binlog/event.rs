@@ -9,7 +9,7 @@ use mysql_common::binlog::events::{FormatDescriptionEvent, GtidEvent};
 use mysql_common::io::ParseBuf;
 use mysql_common::proto::MyDeserialize;
 
-use milena_connect_tables::value::to_hex;
+use milena_connect_changes::tables::value::to_hex;
 
 use super::query::Query;
 use super::table_map::has_bit;

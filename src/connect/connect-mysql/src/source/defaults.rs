@@ -4,7 +4,7 @@
 //! server knows these rules best, so it converts each literal to the text that its catalog would have.
 
 use milena_connect_api::Result;
-use milena_connect_tables::value::to_hex;
+use milena_connect_changes::tables::value::to_hex;
 
 use super::declared;
 use crate::connection::{Connection, Failure, Value as Cell, quote_name, to_text};

@@ -3,7 +3,7 @@
 use milena_connect_api::KeyType::{Boolean, Int, List, Long, Password, String as Text};
 use milena_connect_api::{Config, Key, Problem};
 use milena_connect_changes::keys as common;
-use milena_connect_tables::keys::unsupported;
+use milena_connect_changes::tables::keys::unsupported;
 
 use crate::connection::TLS_PARAMETERS;
 

@@ -7,7 +7,7 @@ use milena_connect_api::{
     Batch, BoxFuture, Context, Offsets, Progress, Record, Result, Source, Topics,
 };
 use milena_connect_changes::events::{now_micros, run_id};
-use milena_connect_tables::keys::invalid;
+use milena_connect_changes::tables::keys::invalid;
 use milena_runtime::Runtime;
 use serde_json::Value as Json;
 

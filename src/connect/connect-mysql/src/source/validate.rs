@@ -2,7 +2,7 @@
 //! right to read its log. It changes nothing.
 
 use milena_connect_api::{BoxFuture, Config, Context, Problem, Result, Validator};
-use milena_connect_tables::keys::invalid;
+use milena_connect_changes::tables::keys::invalid;
 use milena_runtime::Runtime;
 
 use super::server::{Server, look_at};

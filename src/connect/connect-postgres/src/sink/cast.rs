@@ -6,7 +6,7 @@
 //! a time instead of applying it.
 
 use milena_connect_api::{Schema, Type};
-use milena_connect_tables::logical::{Logical, logical};
+use milena_connect_changes::tables::logical::{Logical, logical};
 
 const DATE: &str = "date";
 const TIME: &str = "time without time zone";

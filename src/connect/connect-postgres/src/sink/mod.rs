@@ -13,13 +13,13 @@ use bytes::{BufMut, BytesMut};
 use milena_connect_api::{
     BoxFuture, Config, Context, Error, Opening, Ownership, Problem, Result, Sink, SinkRecord, Value,
 };
-use milena_connect_tables::evolution::Columns;
-use milena_connect_tables::keys::{Flavor, invalid};
-use milena_connect_tables::parameters::Judge;
-use milena_connect_tables::plugin;
-use milena_connect_tables::row::{Action, Content, Row, Rows};
-use milena_connect_tables::settings::Settings;
-use milena_connect_tables::zones::Zones;
+use milena_connect_changes::tables::evolution::Columns;
+use milena_connect_changes::tables::keys::{Flavor, invalid};
+use milena_connect_changes::tables::parameters::Judge;
+use milena_connect_changes::tables::plugin;
+use milena_connect_changes::tables::row::{Action, Content, Row, Rows};
+use milena_connect_changes::tables::settings::Settings;
+use milena_connect_changes::tables::zones::Zones;
 use postgres_protocol::IsNull;
 use postgres_protocol::escape::escape_literal;
 use postgres_protocol::message::frontend;

@@ -1,9 +1,9 @@
 //! The SQL of the sink. Names are always quoted, and values of records are parameters. Pure.
 
 use milena_connect_api::{Error, Result, Value};
-use milena_connect_tables::evolution::{self, Columns, Dialect};
-use milena_connect_tables::row::{Action, Cell, Content, Row};
-use milena_connect_tables::settings::{InsertMode, Settings};
+use milena_connect_changes::tables::evolution::{self, Columns, Dialect};
+use milena_connect_changes::tables::row::{Action, Cell, Content, Row};
+use milena_connect_changes::tables::settings::{InsertMode, Settings};
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 
 use super::{cast, values};

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use milena_connect_api::{
     Config, DATE, Data, Error, Field, Origin, Record, Schema, SinkRecord, Type, Value,
 };
-use milena_connect_tables::evolution::Columns;
-use milena_connect_tables::keys::Flavor;
-use milena_connect_tables::plugin::plugin;
-use milena_connect_tables::row::Rows;
-use milena_connect_tables::settings::Settings;
+use milena_connect_changes::tables::evolution::Columns;
+use milena_connect_changes::tables::keys::Flavor;
+use milena_connect_changes::tables::plugin::plugin;
+use milena_connect_changes::tables::row::Rows;
+use milena_connect_changes::tables::settings::Settings;
 use proptest::prelude::*;
 
 use super::{Postgres, statement, values};

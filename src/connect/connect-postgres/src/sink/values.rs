@@ -1,9 +1,11 @@
 //! The column type for a field, and its values as text that Postgres reads. Pure.
 
 use milena_connect_api::{Schema, Type, Value};
-use milena_connect_tables::keys::Flavor;
-use milena_connect_tables::logical::{Logical, days_and_micros, known_logical, logical_in};
-use milena_connect_tables::zones::Zones;
+use milena_connect_changes::tables::keys::Flavor;
+use milena_connect_changes::tables::logical::{
+    Logical, days_and_micros, known_logical, logical_in,
+};
+use milena_connect_changes::tables::zones::Zones;
 use milena_text::date::Calendar;
 use milena_text::date::iso::{push_date, push_time};
 use milena_text::decimal::Decimal;

@@ -3,7 +3,7 @@
 use milena_connect_api::KeyType::{Boolean, Int, List, Long, Password, String as Text};
 use milena_connect_api::{Config, Key, Problem};
 use milena_connect_changes::keys as common;
-use milena_connect_tables::parameters::{Role, Support};
+use milena_connect_changes::tables::parameters::{Role, Support};
 
 pub fn all() -> Vec<Key> {
     [OWN_KEYS, common::KEYS].concat()

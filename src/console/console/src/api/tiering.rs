@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_access::Operation;
+use milena_admin::offsets::look_up;
 use milena_admin::tiering::{LATEST_TIERED, tiered_topics};
-use milena_offsets::look_up;
 use milena_types::{Isolation, NodeId, TopicName, TopicPartition};
 use serde_json::{Value as Json, json};
 

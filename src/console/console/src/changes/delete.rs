@@ -297,7 +297,9 @@ pub async fn group(call: &Call<'_>, body: Group, applies: bool) -> Result<Report
     }
 
     report.warn(match name {
-        milena_dead_letters::GROUP => "Dead letters that were sent back count as unsent again.",
+        milena_admin::dead_letters::GROUP => {
+            "Dead letters that were sent back count as unsent again."
+        }
         _ => "If its consumers return, they start where their auto.offset.reset says.",
     });
 

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_access::{Need, Operation};
+use milena_admin::dead_letters::Letter;
 use milena_admin::keys::{self, Located};
 use milena_client::registry::{RecordPart, Registry};
 use milena_client::{
     Header, ProduceError, Producer, ProducerConfig, ProducerRecord, Record, partition_of_key,
 };
-use milena_dead_letters::Letter;
 use milena_records::{Encoder, from_hex};
 use milena_search::{Data, Decoded, Shown};
 use milena_types::{Offset, PartitionIndex, Timestamp, TopicName, TopicPartition};

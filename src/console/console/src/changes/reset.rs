@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_access::{Need, Operation};
+use milena_admin::dead_letters::first_record;
+use milena_admin::offsets::Effect;
 use milena_admin::records::in_words;
 use milena_client::{GroupLag, GroupType, Lag, OffsetSpec};
-use milena_dead_letters::first_record;
 use milena_http::StatusCode;
-use milena_offsets::Effect;
 use milena_types::{Isolation, Offset, PartitionIndex, TopicName, TopicPartition};
 use serde::Deserialize;
 use serde_json::json;
@@ -244,7 +244,8 @@ async fn commit(
     offsets: &BTreeMap<TopicPartition, Offset>,
 ) -> Result<()> {
     let is_share_group = group_type == GroupType::Share;
-    let failures = milena_offsets::commit(call.client(), group, is_share_group, offsets).await?;
+    let failures =
+        milena_admin::offsets::commit(call.client(), group, is_share_group, offsets).await?;
 
     let Some((partition, error)) = failures.first() else {
         return Ok(());

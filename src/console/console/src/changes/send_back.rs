@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use milena_access::{Need, Operation};
-use milena_dead_letters::{GROUP, Plan, Tally, Waiting};
+use milena_admin::dead_letters::{GROUP, Plan, Tally, Waiting};
 use milena_http::StatusCode;
 use milena_types::{Offset, TopicName, TopicPartition};
 use serde::{Deserialize, Serialize};
@@ -66,7 +66,7 @@ pub async fn send_back(call: &Call<'_>, body: SendBack, applies: bool) -> Result
     }
 
     let _turn = call.context.sending_back.acquire().await;
-    let mut waiting = milena_dead_letters::waiting(call.client(), &partitions).await?;
+    let mut waiting = milena_admin::dead_letters::waiting(call.client(), &partitions).await?;
     if applies {
         let previewed = body
             .previewed
@@ -82,7 +82,8 @@ pub async fn send_back(call: &Call<'_>, body: SendBack, applies: bool) -> Result
 
     let mut tally = Tally::default();
     let plan =
-        milena_dead_letters::plan(call.client(), waiting, fallback.as_ref(), &mut tally).await?;
+        milena_admin::dead_letters::plan(call.client(), waiting, fallback.as_ref(), &mut tally)
+            .await?;
     check(call, &plan).await?;
 
     let warnings = Vec::from_iter(tally.warnings().into_iter().map(sentence));
@@ -117,7 +118,7 @@ pub async fn send_back(call: &Call<'_>, body: SendBack, applies: bool) -> Result
     report.pin("previewed", json!(Previewed { topic_id, offsets }));
 
     if applies {
-        let sent = milena_dead_letters::send(call.client(), &plan).await;
+        let sent = milena_admin::dead_letters::send(call.client(), &plan).await;
         if let Err(error) = sent {
             call.caller
                 .audit(format_args!("a part of {:?}", report.summary));

@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 
 use milena_access::{Need, Operation};
+use milena_admin::offsets::retention_effects;
 use milena_admin::reply::{check, only};
 use milena_admin::topics::alter_settings;
 use milena_client::{Configured, RpcClient};
-use milena_offsets::retention_effects;
 use milena_types::TopicName;
 use milena_wire::Str;
 use milena_wire::messages::create_partitions_request::{

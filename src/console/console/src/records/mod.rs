@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_access::{Need, Operation};
-use milena_dead_letters::{Letter, is_dead_letter_topic};
+use milena_admin::dead_letters::{Letter, is_dead_letter_topic};
 use milena_http::header::{CONTENT_DISPOSITION, HeaderValue};
 use milena_http::{Response, StatusCode, response};
 use milena_search::{Condition, csv};

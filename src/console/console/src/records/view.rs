@@ -1,7 +1,7 @@
 //! Whether a search shows a record, and how. Pure.
 
+use milena_admin::dead_letters::Letter;
 use milena_client::Header;
-use milena_dead_letters::Letter;
 use milena_records::{Origin, to_line};
 use milena_search::{Condition, Data, Decoded, Shown, any_spelling, csv};
 use milena_types::{PartitionIndex, Timestamp, TopicPartition};

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_admin::dead_letters::{Letter, Waiting, first_record, is_dead_letter_topic};
 use milena_client::{Client, ClientError, GroupFilter};
-use milena_dead_letters::{Letter, Waiting, first_record, is_dead_letter_topic};
 use milena_types::TopicPartition;
 
 use super::observer::{Observer, topics_of};
@@ -64,7 +64,7 @@ async fn unread_offsets(
     client: &Client,
     partitions: &BTreeSet<TopicPartition>,
 ) -> Result<Waiting, ClientError> {
-    let mut unread = milena_dead_letters::stored(client, partitions).await?;
+    let mut unread = milena_admin::dead_letters::stored(client, partitions).await?;
     if unread.is_empty() {
         return Ok(unread);
     }
@@ -77,7 +77,7 @@ async fn unread_offsets(
         .into_values()
         .flatten()
     {
-        milena_dead_letters::skip_committed(&mut unread, &committed);
+        milena_admin::dead_letters::skip_committed(&mut unread, &committed);
     }
     Ok(unread)
 }

@@ -51,7 +51,7 @@ pub(crate) async fn all(observer: &Observer, older_than: Duration) -> Vec<GroupF
         let listed = client.list_groups(&GroupFilter::default()).await?;
         let mut ids = BTreeSet::from_iter(listed.into_iter().map(|group| group.id));
         // It has no consumers: its offsets only say which letters were sent back.
-        ids.remove(milena_dead_letters::GROUP);
+        ids.remove(milena_admin::dead_letters::GROUP);
         let ids = Vec::from_iter(observer.allowed(Right::DescribeGroup, ids).await);
         client.group_lag(&ids, Isolation::ReadUncommitted).await
     });

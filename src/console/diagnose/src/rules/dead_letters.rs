@@ -1,6 +1,6 @@
 //! Dead letters that nobody has dealt with.
 
-use milena_dead_letters::Letter;
+use milena_admin::dead_letters::Letter;
 use milena_types::TopicName;
 
 use crate::finding::Finding;

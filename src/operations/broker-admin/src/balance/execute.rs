@@ -6,7 +6,7 @@ use std::iter::repeat;
 use std::time::Duration;
 
 use milena_client::{Client, Cluster, Move};
-use milena_placement_rules::PlannedMove;
+use milena_healing_rules::placement::PlannedMove;
 use milena_types::{ErrorCode, NodeId, TopicPartition};
 
 use super::watcher::{Progress, Watcher};

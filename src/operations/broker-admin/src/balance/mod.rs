@@ -6,7 +6,7 @@ mod watcher;
 use std::collections::BTreeMap;
 
 use milena_client::{Client, Cluster, Move, Reassignment};
-use milena_placement_rules::{PlannedMove, plan_balance};
+use milena_healing_rules::placement::{PlannedMove, plan_balance};
 use milena_runtime::{BoxFuture, select};
 use milena_types::{ErrorCode, NodeId, TopicPartition};
 

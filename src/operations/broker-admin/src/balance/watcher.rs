@@ -1,6 +1,6 @@
 //! What a balance shows of its plan and its progress.
 
-use milena_placement_rules::{BalancePlan, PlannedMove};
+use milena_healing_rules::placement::{BalancePlan, PlannedMove};
 
 use crate::brokers::Brokers;
 

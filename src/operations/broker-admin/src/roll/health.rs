@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_client::{Client, Cluster};
+use milena_healing_rules::placement::{PartitionState, StopVerdict, Voter, check_stop};
 use milena_metadata::Sickness;
-use milena_placement_rules::{PartitionState, StopVerdict, Voter, check_stop};
 use milena_runtime::Shared;
 use milena_types::{NodeId, TopicName};
 

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use milena_client::Client;
-use milena_placement_rules::{StopVerdict, summarize};
+use milena_healing_rules::placement::{StopVerdict, summarize};
 use milena_runtime::{BoxFuture, select};
 use milena_types::NodeId;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use milena_client::{Client, HostPort};
-use milena_placement_rules::Voter;
+use milena_healing_rules::placement::Voter;
 use milena_types::NodeId;
 
 use crate::error::Error;

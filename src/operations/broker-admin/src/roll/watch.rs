@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_client::{Client, RpcClient, RpcConfig};
-use milena_placement_rules::Voter;
+use milena_healing_rules::placement::Voter;
 use milena_types::{LeaderEpoch, TopicPartition};
 
 use super::node::Node;

@@ -10,8 +10,10 @@ mod rates;
 use std::collections::BTreeMap;
 
 use milena_client::{Client, ConfigChange, Configured};
-use milena_placement_rules::PlannedMove;
-use milena_placement_rules::throttle::{LISTS, Marks, START_WITH_RATES, entries_for, entries_of};
+use milena_healing_rules::placement::PlannedMove;
+use milena_healing_rules::placement::throttle::{
+    LISTS, Marks, START_WITH_RATES, entries_for, entries_of,
+};
 use milena_types::{ErrorCode, TopicName};
 
 use crate::error::Error;

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use milena_client::{Client, ConfigChange, ConfigSetting, Configured};
-use milena_placement_rules::throttle::RATES;
+use milena_healing_rules::placement::throttle::RATES;
 
 use crate::error::Error;
 

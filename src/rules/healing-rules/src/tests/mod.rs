@@ -2,9 +2,9 @@
 
 mod lab;
 
+use crate::placement::throttle::{LISTS, RATES};
 use milena_machine::{Choose, SplitMix64};
 use milena_metadata::ConfigResource;
-use milena_placement_rules::throttle::{LISTS, RATES};
 use milena_types::NodeId;
 
 use self::lab::{Lab, TOPIC};

@@ -1,11 +1,11 @@
-//! Whether this node may stop now. `milena_placement_rules` has the rule; this file finds the facts for
+//! Whether this node may stop now. `milena_healing_rules::placement` has the rule; this file finds the facts for
 //! it, and words the verdict.
 
 use std::time::Duration;
 
 use milena_broker::Snapshot;
+use milena_healing_rules::placement::{PartitionState, Risk, StopVerdict, Voter, check_stop};
 use milena_metalog::wire::describe_quorum::response_to_wire;
-use milena_placement_rules::{PartitionState, Risk, StopVerdict, Voter, check_stop};
 use milena_runtime::Runtime;
 use milena_types::{NodeId, Offset};
 use milena_wire::messages::describe_quorum_response::PartitionData as DescribedQuorum;

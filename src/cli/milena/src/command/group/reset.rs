@@ -7,8 +7,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args};
+use milena_admin::offsets::{Adjustment, Effect, NewOffset, Target, new_offset};
 use milena_client::{Client, GroupFilter, GroupState, GroupType};
-use milena_offsets::{Adjustment, Effect, NewOffset, Target, new_offset};
 use milena_runtime::Runtime;
 use milena_terminal::input::ambiguity::check_distant_offset;
 use milena_terminal::input::position::{Moment, parse_target};
@@ -373,7 +373,7 @@ async fn plan(
         .values()
         .flat_map(BTreeMap::values)
         .find_map(|target| target.time());
-    let logs = milena_offsets::look_up(client, &all, time).await;
+    let logs = milena_admin::offsets::look_up(client, &all, time).await;
     let logs = logs.map_err(|error| error.to_string())?;
 
     let mut plan = Plan::new();
@@ -503,7 +503,7 @@ async fn commit(client: &Client, plan: &Plan, share_groups: &[String]) -> Result
             .collect();
         let is_share_group = share_groups.contains(group);
 
-        match milena_offsets::commit(client, group, is_share_group, &offsets).await {
+        match milena_admin::offsets::commit(client, group, is_share_group, &offsets).await {
             Err(error) => problems.push(explain(client, group, &error).await),
             Ok(refused) => {
                 count += changes.len() - refused.len();

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use milena_admin::offsets::retention_effects;
 use milena_admin::topics::alter_settings;
 use milena_client::{Client, Configured};
-use milena_offsets::retention_effects;
 use milena_terminal::{Problem, output};
 use milena_types::TopicName;
 

@@ -340,7 +340,7 @@ async fn preview_deletion(client: &Client, name: &TopicName) -> Result<(), Probl
 
     // A topic whose leaders are gone can be deleted, too.
     let all = partitions::select(&cluster, None)?.into_iter().collect();
-    let counting = milena_dead_letters::stored(client, &all);
+    let counting = milena_admin::dead_letters::stored(client, &all);
     if let Ok(Ok(logs)) = client.runtime().timeout(COUNT_TIMEOUT, counting).await {
         let records = logs
             .values()

@@ -1,8 +1,8 @@
 //! `milena topic send-back`: returns dead letters to the topics that they came from.
 
 use clap::Args;
+use milena_admin::dead_letters::{Tally, plan, send, waiting};
 use milena_client::ClientError;
-use milena_dead_letters::{Tally, plan, send, waiting};
 use milena_runtime::Runtime;
 use milena_terminal::{Problem, output};
 use milena_types::TopicName;

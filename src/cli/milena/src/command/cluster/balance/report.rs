@@ -2,7 +2,7 @@
 
 use milena_broker_admin::balance::{Progress, Proposal, Watcher};
 use milena_broker_admin::brokers::Brokers;
-use milena_placement_rules::{BalancePlan, Broker, Load, PlannedMove};
+use milena_healing_rules::placement::{BalancePlan, Broker, Load, PlannedMove};
 use milena_terminal::output;
 use milena_types::NodeId;
 use serde_json::{Value, json};

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use clap::Args;
 use milena_broker_admin::roll::{self, Node, Restarter};
+use milena_healing_rules::placement::{StopVerdict, summarize};
 use milena_host::Host;
-use milena_placement_rules::{StopVerdict, summarize};
 use milena_runtime::{BoxFuture, Runtime};
 use milena_terminal::input::time::parse_duration;
 use milena_terminal::{Problem, output};

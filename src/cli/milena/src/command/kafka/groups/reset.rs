@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_admin::offsets::{Adjustment, Target};
 use milena_client::{Client, CommittedOffsets, GroupState};
-use milena_offsets::{Adjustment, Target};
 use milena_terminal::input::sources;
 use milena_terminal::output;
 use milena_types::{ErrorCode, Offset, Timestamp, TopicPartition};
@@ -42,7 +42,8 @@ pub async fn run(client: &Client, options: &Groups, groups: &[String]) -> Outcom
 
         let offsets = plan(client, options, &group).await?;
         if options.execute {
-            let mut refused = milena_offsets::commit(client, &group, false, &offsets).await?;
+            let mut refused =
+                milena_admin::offsets::commit(client, &group, false, &offsets).await?;
             if let Some((_, error)) = refused.pop() {
                 return Err(error.into());
             }
@@ -73,9 +74,9 @@ async fn plan(
     let time = targets.values().find_map(|target| target.time());
 
     let mut offsets = BTreeMap::new();
-    for (partition, log) in milena_offsets::look_up(client, &partitions, time).await? {
+    for (partition, log) in milena_admin::offsets::look_up(client, &partitions, time).await? {
         let current = committed.get(&partition).map(|commit| commit.offset);
-        let new = milena_offsets::new_offset(targets[&partition], current, log?)
+        let new = milena_admin::offsets::new_offset(targets[&partition], current, log?)
             .map_err(|error| format!("{partition}: {error}"))?;
 
         match new.adjustment {

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_client::{Client, ConfigChange, Configured, Reassignment};
-use milena_placement_rules::throttle::{LISTS, RATES};
+use milena_healing_rules::placement::throttle::{LISTS, RATES};
 use milena_terminal::output;
 use milena_types::{NodeId, TopicName};
 

@@ -6,7 +6,7 @@ use milena_connect_api::{Config, DATE, Problem, Schema, TIME, TIMESTAMP, Value};
 use milena_text::date::DAY_MS;
 use milena_zone::Zone;
 
-use crate::keys::Flavor;
+use crate::tables::keys::Flavor;
 
 /// Timestamps beyond this many milliseconds stand for infinity, which is the same in every zone.
 const MAX_FINITE_MS: u64 = 1 << 62;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use milena_client::{Client, ClientError, ConfigSetting};
 use milena_types::{Timestamp, TopicName, TopicPartition};
 
-use crate::requests::look_up;
+use crate::offsets::requests::look_up;
 
 /// A change of these keys can make the broker delete records.
 const RETENTION_KEYS: [&str; 3] = ["cleanup.policy", "retention.bytes", "retention.ms"];

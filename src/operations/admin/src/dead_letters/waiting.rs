@@ -39,7 +39,7 @@ pub async fn stored(
     partitions: &BTreeSet<TopicPartition>,
 ) -> Result<Waiting, ClientError> {
     let mut stored = Waiting::new();
-    for (partition, log) in milena_offsets::look_up(client, partitions, None).await? {
+    for (partition, log) in crate::offsets::look_up(client, partitions, None).await? {
         let log = log?;
         if log.start < log.end {
             stored.insert(partition, log.start..log.end);

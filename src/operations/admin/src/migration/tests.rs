@@ -3,9 +3,9 @@
 use milena_client::{ConfigSetting, SettingSource};
 use milena_config::{ConfigSources, read_properties};
 
-use crate::Fit::{No, Unknown, Yes};
-use crate::survey::Versions;
-use crate::{Fit, Remarks, Survey};
+use crate::migration::Fit::{No, Unknown, Yes};
+use crate::migration::survey::Versions;
+use crate::migration::{Fit, Remarks, Survey};
 
 const BROKER: &str = "process.roles=broker
 node.id=1

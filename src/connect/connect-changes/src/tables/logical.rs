@@ -2,7 +2,7 @@
 
 use milena_connect_api::{DECIMAL, Schema, Type};
 
-use crate::keys::Flavor;
+use crate::tables::keys::Flavor;
 
 /// The logical type of a field. Times have their units in a second.
 #[derive(Clone, Copy, PartialEq, Debug)]

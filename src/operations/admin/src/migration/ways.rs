@@ -3,8 +3,8 @@
 use milena_metadata::{KRAFT_VERSION, METADATA_VERSION, levels_of_release, registered_features};
 use serde::Serialize;
 
-use crate::Survey;
-use crate::survey::Versions;
+use crate::migration::Survey;
+use crate::migration::survey::Versions;
 
 /// The highest `metadata.version` of Kafka 4.0, the oldest release that Milena's nodes work with.
 const METADATA_VERSION_OF_4_0: i16 = 25;

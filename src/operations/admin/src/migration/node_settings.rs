@@ -5,7 +5,7 @@
 use milena_config::{ConfigError, ConfigSources, Origin, ServerConfig, Setting, resolve_providers};
 use milena_security::sasl::check_listener_settings;
 
-use crate::Survey;
+use crate::migration::Survey;
 
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
 const SUPPORTED_MECHANISMS: &str = "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER";

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use milena_types::TopicName;
 
-use crate::PlannedMove;
+use crate::placement::PlannedMove;
 
 /// The rates of a broker, on the sending and on the receiving side.
 pub const RATES: [&str; 2] = [

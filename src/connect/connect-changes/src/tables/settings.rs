@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use milena_connect_api::{Config, Problem};
 
-use crate::keys::Flavor;
-use crate::zones::Zones;
+use crate::tables::keys::Flavor;
+use crate::tables::zones::Zones;
 
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum InsertMode {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use milena_config::{ConfigSources, Setting};
 
-use crate::node_settings;
+use crate::migration::node_settings;
 
 /// The most brokers or topics that one sentence names.
 const NAMED_MAX: usize = 3;

@@ -8,7 +8,7 @@ use milena_client::{
 use milena_runtime::BoxFuture;
 use milena_types::{Isolation, Offset, Timestamp, TopicPartition};
 
-use crate::target::LogOffsets;
+use crate::offsets::target::LogOffsets;
 
 /// Finds both ends of each log, and the first record since `time`. The result has an entry for each
 /// of `partitions`.

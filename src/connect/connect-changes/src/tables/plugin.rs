@@ -7,10 +7,10 @@ use milena_connect_api::{
     BoxFuture, Config, Context, Open, Opening, Plugin, Problem, Result, Sink, Validator,
 };
 
-use crate::keys::Flavor;
-use crate::parameters::{self, Judge, Role};
-use crate::settings::Settings;
-use crate::zones::Zones;
+use crate::tables::keys::Flavor;
+use crate::tables::parameters::{self, Judge, Role};
+use crate::tables::settings::Settings;
+use crate::tables::zones::Zones;
 
 /// What a sink writes to.
 pub trait Database: Send + Sync + 'static {

@@ -5,7 +5,7 @@
 use milena_connect_api::{Config, Problem};
 use percent_encoding::percent_decode_str;
 
-use crate::keys::Flavor;
+use crate::tables::keys::Flavor;
 
 /// The kind of connector that has the URL.
 #[derive(Clone, Copy, PartialEq, Debug)]

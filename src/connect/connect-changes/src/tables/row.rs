@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use milena_connect_api::{Data, Error, Record, Result, Schema, SinkRecord, Type, Value};
 
-use crate::keys::Flavor;
-use crate::settings::{KeyMode, Settings};
-use crate::unavailable::{HEADER_PREFIX, is_placeholder};
+use crate::tables::keys::Flavor;
+use crate::tables::settings::{KeyMode, Settings};
+use crate::tables::unavailable::{HEADER_PREFIX, is_placeholder};
 
 /// The columns of a key in the mode `kafka`, unless the user names them.
 const ORIGIN_COLUMNS: [&str; 3] = ["__connect_topic", "__connect_partition", "__connect_offset"];

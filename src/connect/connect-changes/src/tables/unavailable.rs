@@ -24,7 +24,7 @@ pub fn is_placeholder(value: &Value) -> bool {
         Value::Array(items) if items.len() == 1 => is_placeholder(&items[0]),
         Value::Array(items) => {
             let expected = PLACEHOLDER.bytes().map(|byte| Some(i64::from(byte)));
-            items.iter().map(crate::value::integer).eq(expected)
+            items.iter().map(crate::tables::value::integer).eq(expected)
         }
         Value::Map(pairs) => pairs.len() == 1 && is_placeholder(&pairs[0].0),
         _ => false,

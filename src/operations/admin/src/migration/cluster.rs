@@ -10,9 +10,9 @@ use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 use milena_wire::messages::api_versions_response::ApiVersionsResponse;
 use milena_wire::{ApiKey, Str};
 
-use crate::Survey;
-use crate::node_settings::{self, value_of};
-use crate::survey::Versions;
+use crate::migration::Survey;
+use crate::migration::node_settings::{self, value_of};
+use crate::migration::survey::Versions;
 
 /// The most topics whose settings are in memory at once.
 const TOPICS_AT_ONCE: usize = 1_000;

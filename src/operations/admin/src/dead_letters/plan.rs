@@ -7,8 +7,8 @@ use milena_client::{Client, ClientError, Header, ProducerRecord, Record};
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, Offset, TopicName, TopicPartition};
 
-use crate::letter::Letter;
-use crate::waiting::{Waiting, fetch};
+use crate::dead_letters::letter::Letter;
+use crate::dead_letters::waiting::{Waiting, fetch};
 
 /// A plan is kept in memory, so it ends at the first of these.
 const LETTERS_MAX: usize = 10_000;
@@ -19,7 +19,7 @@ const LOOKUPS_MAX: usize = 1000;
 /// How far the clock of a producer may be ahead of the broker that writes a letter.
 const CLOCK_SKEW_MS: i64 = 60_000;
 
-/// What [`send`](crate::send()) will do.
+/// What [`send`](crate::dead_letters::send()) will do.
 #[derive(Default)]
 pub struct Plan {
     /// The topics that the letters go to, whether they exist or not.

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use milena_connect_api::{Error, Result};
 
-use crate::row::{Cell, Row};
-use crate::settings::Settings;
+use crate::tables::row::{Cell, Row};
+use crate::tables::settings::Settings;
 
 /// The most text of the new columns of a table, with their defaults.
 const MAX_DEFINITION_BYTES: usize = 1 << 20;

@@ -10,8 +10,8 @@ use milena_client::{Client, ClientError, ProduceError, Producer, ProducerConfig}
 use milena_runtime::BoxFuture;
 use milena_types::{Offset, TopicPartition};
 
-use crate::plan::{Plan, Return};
-use crate::waiting::GROUP;
+use crate::dead_letters::plan::{Plan, Return};
+use crate::dead_letters::waiting::GROUP;
 
 /// How many records are under way at once. After a failure, at most these are sent again.
 const WINDOW: usize = 100;
@@ -120,6 +120,6 @@ async fn commit(client: &Client, positions: &Positions) -> Result<(), ClientErro
     if positions.is_empty() {
         return Ok(());
     }
-    let mut failures = milena_offsets::commit(client, GROUP, false, positions).await?;
+    let mut failures = crate::offsets::commit(client, GROUP, false, positions).await?;
     failures.pop().map_or(Ok(()), |(_, error)| Err(error))
 }
