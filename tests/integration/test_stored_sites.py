@@ -18,7 +18,7 @@ SOURCE = "127.0.0.1:22690"
 NODE = "127.0.0.1:22692"
 
 
-@pytest.fixture(params=["d2665c5", "9a67e74"])
+@pytest.fixture(params=["d2665c5", "9a67e74", "6e47a81"])
 def node(lab: Lab, request: pytest.FixtureRequest) -> Process:
     """The source stays off, so what the node has comes from its own disk."""
     archive = programs.ROOT / "tests/data/stored" / request.param / "sites.tar.zst"

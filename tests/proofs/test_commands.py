@@ -36,7 +36,6 @@ RUST_TESTS = {
     "sweeps": "cargo test --profile=campaign --package=milena-sim --test=sweeps",
     "found-plans": "FOUND_PLANS_PART=all cargo test --profile=campaign --package=milena-sim --test=suite found::",
     "portable": "MILENA_PORTABLE=1 cargo test --package=milena --test=binary -- kcat:: stored_data::",
-    "differential": "cargo test --manifest-path fuzz/Cargo.toml -p milena-differential -- --nocapture",
     "healing-plan": "HEALING_TOPICS=100 cargo test --profile=campaign -p milena-healing-rules ::a_hundred_brokers -- --nocapture",
     "kafka-directories": "cargo test --profile=campaign -p milena --test beside_kafka directories:: -- --test-threads=1",
     "kafka-quorum": "cargo test --profile=campaign -p milena --test beside_kafka quorum::",

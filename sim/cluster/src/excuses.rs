@@ -315,7 +315,7 @@ impl Excuses {
         }
     }
 
-    fn is_corrupted(&self, name: Option<&str>) -> bool {
+    pub(crate) fn is_corrupted(&self, name: Option<&str>) -> bool {
         let is_corrupted = |hit: Hit| match hit.harm {
             DiskHarm::Corrupted(path) => name.is_none_or(|name| affects(path, name)),
             _ => false,

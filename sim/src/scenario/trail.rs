@@ -11,7 +11,7 @@ const FILES: &[(&str, &str)] = &[
     ("request-in", "src/net/rpc/src/frame.rs"),
     ("write", "src/storage/log/src/write/append.rs"),
     ("written", "src/storage/log/src/write/append.rs"),
-    ("appended", "src/server/broker/src/partition/mod.rs"),
+    ("appended", "src/server/broker/src/partition/append.rs"),
     ("sync", "src/storage/log/src/commit.rs"),
     ("synced", "src/storage/log/src/commit.rs"),
     ("sync-names", "src/storage/log/src/commit.rs"),

@@ -72,6 +72,7 @@ fn every_family_has_a_floor() {
             Chance::Aimed if family.name == "unregister" => "metadata.cluster-runs-per-1000",
             Chance::Aimed if family.name == "old-disk" => "replication.runs-per-1000",
             Chance::Aimed => "transactions.runs-per-1000",
+            _ if family.name == "removed-folder" => "cluster-runs-per-1000",
             _ => "runs-per-1000",
         };
         let floor = floors.number(section, family.counter);

@@ -4,10 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use milena_log::journal::JOURNAL;
-use milena_log::names::HIGH_WATERMARKS;
 
 use super::{TOPIC, refusal, start, topic};
-use crate::support::cluster::wait_for;
 use crate::support::journal::{freeze_with_entry, segment_of};
 use crate::support::{Run, Scratch, Server, assert_contains, entries, names_in};
 
@@ -36,6 +34,7 @@ impl Killed {
         let scratch = Scratch::new(name);
         let [first, second] = ["first", "second"].map(|name| scratch.path().join(name));
         let server = start(&[&first, &second]);
+        topic(&server, &["create", "pad", "--partitions", "1"]);
         topic(&server, &["create", TOPIC, "--partitions", "1"]);
 
         let mut written = String::new();
@@ -54,11 +53,6 @@ impl Killed {
             (second.clone(), first.clone())
         };
 
-        // Only the checkpoint tells a log that is away from one that was deleted.
-        wait_for("the checkpoint names the log", || {
-            let checkpoint = fs::read_to_string(home.join(HIGH_WATERMARKS)).ok()?;
-            checkpoint.contains(TOPIC).then_some(())
-        });
         let entry = freeze_with_entry(&server, &home, || (0..3).for_each(|_| write()));
         server.kill();
 
@@ -104,15 +98,58 @@ fn the_records_of_a_folder_that_is_away_are_kept_and_reported() {
     let older_copy = format!("{}.{:032x}-stray", log_name(), u128::MAX);
     fs::create_dir(node.home.join(&older_copy)).unwrap();
 
-    let server = node.start();
-    server.terminate();
-    let (_, log) = server.ended();
-    assert_contains(&log, "its folder was in no log directory");
+    assert_contains(&log_of(node.start()), "its folder was in no log directory");
 
     let shelter = names_in(&node.home).find(|name| name.ends_with("-stray") && *name != older_copy);
     let files = entries(node.home.join(shelter.unwrap()));
     let kept = String::from_utf8_lossy(&fs::read(&files[0]).unwrap()).into_owned();
     assert_contains(&kept, node.written.lines().last().unwrap());
+}
+
+/// The text of the files that were set aside in `directory`.
+fn kept_in(directory: &Path) -> String {
+    let folders = entries(directory).into_iter().filter(|path| path.is_dir());
+    let mut kept = String::new();
+    for file in folders.flat_map(entries) {
+        if file.extension().is_some_and(|kind| kind == "aside") {
+            kept += &String::from_utf8_lossy(&fs::read(file).unwrap());
+        }
+    }
+    kept
+}
+
+fn log_of(server: Server) -> String {
+    server.terminate();
+    server.ended().1
+}
+
+#[test]
+fn the_records_of_files_that_were_taken_out_of_their_folder_are_kept() {
+    for (name, ending) in [("emptied-folder", ""), ("segment-away", ".log")] {
+        let node = Killed::new(name);
+        let folder = node.home.join(log_name());
+        for file in names_in(&folder).filter(|file| file.ends_with(ending)) {
+            move_entry(&file, &folder, node.home.parent().unwrap());
+        }
+
+        assert_contains(&log_of(node.start()), "has lost the records");
+        assert_contains(&kept_in(&node.home), node.written.lines().last().unwrap());
+    }
+}
+
+#[test]
+fn a_folder_that_has_left_a_retired_directory_is_reported_and_its_records_are_kept() {
+    let node = Killed::new("retired-directory");
+    assert_eq!(node.home, node.second, "the first one has the metadata log");
+    move_entry(&log_name(), &node.home, &node.other);
+
+    let server = start(&[&node.other]);
+    assert_ne!(served(&server), node.written);
+    assert_contains(&log_of(server), "in the journal of its old directory");
+
+    let server = start(&[&node.other, &node.home]);
+    assert_contains(&log_of(server), "has lost the records");
+    assert_contains(&kept_in(&node.other), node.written.lines().last().unwrap());
 }
 
 #[test]

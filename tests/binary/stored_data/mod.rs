@@ -113,3 +113,22 @@ fn data_of_earlier_releases_opens_whole_after_a_kill() {
         check(&release, "killed");
     }
 }
+
+/// The node was killed while the last of 400 records in each partition stood only in its journal.
+#[test]
+fn records_in_the_tails_of_an_earlier_release_come_back() {
+    for release in releases("tails") {
+        let scratch = Scratch::new("stored-tails");
+        unpack(&release.join("tails.tar.zst"), scratch.path());
+        let server = Server::with(&scratch.path().join("node"), &["node.id=1"]);
+
+        let mut written = Vec::new();
+        for partition in 0..2 {
+            for offset in 0..400 {
+                let value = format!("order-{partition}-{:04}", offset + 1);
+                written.push(format!("{partition} {offset}  {value} "));
+            }
+        }
+        assert_eq!(records(&server.address, "orders"), written);
+    }
+}

@@ -43,7 +43,7 @@ pub use small::is_large;
 
 use milena_world::{Ratio, Salt, Stream, WINDOW};
 
-use crate::fault::disk::{lost_journal, replaced_disk, rot_vouched};
+use crate::fault::disk::{folders, lost_journal, replaced_disk, rot_vouched};
 use crate::fault::{Chance, FAMILIES, Family, FaultSchedule};
 use crate::plan::journal::{BYTES, ENABLE};
 use crate::plan::{
@@ -722,7 +722,11 @@ fn beyond(random: &mut Stream, nodes: u16) -> &'static str {
     // several nodes only survive corruption below the recovery point. At the end of a log it looks
     // like a torn tail, and a node that begins with such a log may be elected
     let survivable = [replaced_disk::NAME, rot_vouched::NAME, lost_journal::NAME];
-    let is_possible = |name: &str| nodes == 1 || survivable.contains(&name);
+    let is_possible = |name: &str| match name {
+        // A single node would begin the log anew, like a replaced disk.
+        folders::REMOVED_NAME => nodes > 1,
+        _ => nodes == 1 || survivable.contains(&name),
+    };
     let weight = |family: &Family| match family.chance {
         Chance::Beyond(weight) if is_possible(family.name) => weight,
         _ => 0,

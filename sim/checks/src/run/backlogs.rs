@@ -1,6 +1,7 @@
 //! Finds the work that waits in a cluster, for the check `starvation`. It only reads, and never
 //! waits for a node, so it does not change the run.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use crate::oracle::direct::STARVATION;
 use crate::oracle::progress::disruptions::Wait;
 use crate::oracle::progress::starvation::{Backlog, Party};
 use crate::oracle::progress::turns::Turns;
-use crate::plan::{Plan, PlanPartition, ReaderKind};
+use crate::plan::{Args, Plan, PlanPartition, ReaderKind};
 use crate::workload::{READER_TIMEOUT, RunContext};
 
 /// How often the cluster is looked at.
@@ -29,6 +30,7 @@ const PATIENCE: Duration = Duration::from_secs(15);
 const RETENTION_INTERVAL: Duration = Duration::from_secs(300);
 const FIRST_RETENTION: Duration = Duration::from_secs(30);
 const FETCH_BACKOFF: Duration = Duration::from_secs(1);
+const COPY_RATE: &str = "remote.log.manager.copy.max.bytes.per.second";
 const TIER_INTERVAL: Duration = Duration::from_secs(30);
 const TIER_BACKOFF: Duration = Duration::from_secs(30);
 
@@ -325,7 +327,30 @@ impl Survey<'_> {
         let plan = self.plan();
         let pace = plan.longest("remote.log.manager.task.interval.ms", TIER_INTERVAL);
         let backoff = plan.longest("remote.log.manager.task.retry.backoff.max.ms", TIER_BACKOFF);
+
+        let backoff = backoff + self.turn_at_copy_rate();
         self.add(Party::Tiering, leader, position, pace).backoff = backoff;
+    }
+
+    /// All partitions share the rate of copies and take turns. So one may wait for the largest segment of
+    /// each other one, and for one that was deleted since.
+    fn turn_at_copy_rate(&self) -> Duration {
+        let rate_of = |knobs: &Args| knobs.get::<u64>(COPY_RATE).ok();
+        let Some(rate) = self.plan().knobs.iter().filter_map(rate_of).min() else {
+            return Duration::ZERO;
+        };
+
+        let bucket = self.context.cluster.bucket();
+        let mut largest: BTreeMap<String, u64> = BTreeMap::new();
+        for key in bucket.keys() {
+            let (partition, _) = key.rsplit_once('/').unwrap_or_default();
+            let bytes = bucket.contents(&key).map_or(0, |object| object.len());
+            let known = largest.entry(partition.to_owned()).or_default();
+            *known = (*known).max(bytes as u64);
+        }
+
+        let bytes = bucket.largest_write() + largest.values().sum::<u64>();
+        Duration::from_secs_f64(bytes as f64 / rate.max(1) as f64)
     }
 }
 

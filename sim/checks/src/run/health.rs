@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use milena_batch::Batch;
+use milena_healing_rules::placement::throttle::Marks;
 use milena_log::names::is_rescue_dir;
 use milena_metadata::{ConfigResource, Image};
-use milena_placement_rules::throttle::Marks;
 use milena_runtime::Runtime;
 use milena_world::DiskControl;
 

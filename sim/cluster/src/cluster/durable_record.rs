@@ -7,12 +7,14 @@ use milena_log::names::{SegmentFile, base_of, segment_file};
 use milena_types::Offset;
 use milena_world::DiskControl;
 
-use super::journal::{entries_of_segment, with_entries};
+use super::journal::{entries_in, with_entries};
 use crate::observation::Payload;
 
-/// Checks that the record of `payload` is durable at `offset`. The error says what is missing.
+/// Checks that the record of `payload` is durable at `offset`. The error says what is missing. After a
+/// folder was moved by hand, its last records are in the journal of another of `all_disks`.
 pub(crate) fn check_durable(
     disk: &DiskControl,
+    all_disks: &[DiskControl],
     payload: Payload,
     offset: Offset,
 ) -> Result<(), String> {
@@ -28,7 +30,7 @@ pub(crate) fn check_durable(
     };
 
     let path = format!("{dir}/{}", segment_file(base, SegmentFile::Log));
-    let journaled = entries_of_segment(disk, &path);
+    let journaled = entries_in(all_disks, disk, &path);
     let found = disk.with_durable(&path, |bytes| {
         find(&with_entries(bytes, &journaled), offset)
     });

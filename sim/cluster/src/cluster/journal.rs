@@ -34,6 +34,15 @@ pub(super) fn durable_entries(disk: &DiskControl) -> impl Iterator<Item = Entry>
 
 /// The entries that count for the segment at `path`, oldest first.
 pub fn entries_of_segment(disk: &DiskControl, path: &str) -> Vec<Entry> {
+    entries_in(std::slice::from_ref(disk), disk, path)
+}
+
+/// As [`entries_of_segment`], from the journals of all `journal_disks`.
+pub(super) fn entries_in(
+    journal_disks: &[DiskControl],
+    disk: &DiskControl,
+    path: &str,
+) -> Vec<Entry> {
     let Some((dir, _)) = path.split_once('/') else {
         return Vec::new();
     };
@@ -43,7 +52,9 @@ pub fn entries_of_segment(disk: &DiskControl, path: &str) -> Vec<Entry> {
         return Vec::new();
     }
 
-    durable_entries(disk)
+    journal_disks
+        .iter()
+        .flat_map(durable_entries)
         .filter(|entry| entry.dir == dir && markers.contains(&marker_name(entry)))
         .filter(|entry| segment_path(entry) == path)
         .collect()

@@ -548,7 +548,12 @@ impl Cluster {
         for member in self.members() {
             let new_disk_at = member.member(|state| state.new_disk_at);
             let was_replaced = new_disk_at.is_some_and(|time| time >= sent);
-            let durable = check_durable(&member.disk_of(payload.tp), payload, offset);
+            let durable = check_durable(
+                &member.disk_of(payload.tp),
+                &Vec::from_iter(member.disks()),
+                payload,
+                offset,
+            );
             if let Err(problem) = durable
                 && !was_replaced
             {
@@ -699,9 +704,9 @@ impl Cluster {
         };
 
         // beyond the promises a single node may lose its metadata log, and write another one
-        let has_one_log = self.plan.nodes > 1 || self.excuses.now().is_within_promises();
-        // The reader runs in the node's process, whose costs a lifetime counts.
-        if has_one_log && !self.plan.is_lifetime() {
+        let has_one_log = || self.plan.nodes > 1 || self.excuses.now().is_within_promises();
+        // That question and the reader run in the node's process, whose memory a lifetime counts.
+        if !self.plan.is_lifetime() && has_one_log() {
             let cluster = self.clone();
             let process = (self.node.name(), incarnation);
             let report = move |seen: &Observation| {

@@ -115,6 +115,8 @@ static TABLE: &[&Family] = &[
     &process::strike::FAMILY,
     &mid_call::FAMILY,
     &process::broken_invariant::FAMILY,
+    &disk::folders::MOVED,
+    &disk::folders::REMOVED,
 ];
 
 fn kinds() -> impl Iterator<Item = &'static Kind> {

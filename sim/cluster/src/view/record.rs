@@ -67,10 +67,23 @@ impl View {
 
     /// The request that a node handled when it did `write`. A follower writes what a reply has brought.
     fn request_of(&self, write: usize) -> Option<usize> {
+        let written = &self.moments[write];
+        let is_own = |frame: &Moment| frame.layer == Layer::Wire && frame.node == written.node;
+
         let mut causes = self.why(write).into_iter();
-        let index = causes.find(|cause| self.moments[*cause].layer == Layer::Wire)?;
-        let frame = &self.moments[index];
-        (frame.kind == "request-in" && frame.node == self.moments[write].node).then_some(index)
+        let cause = causes.find(|cause| self.moments[*cause].layer == Layer::Wire);
+        let is_request = |index: &usize| self.moments[*index].kind == "request-in";
+        let direct = cause.filter(|index| is_own(&self.moments[*index]) && is_request(index));
+
+        // A produce that had to wait for its log was woken by whatever opened that.
+        let brings_records = |index: &usize| {
+            let frame = &self.moments[*index];
+            let is_produce = is_request(index) && frame.detail.starts_with("Produce");
+            is_own(frame)
+                && frame.subject == written.subject
+                && (is_produce || frame.kind == "reply-in")
+        };
+        direct.or_else(|| (0..write).rfind(brings_records).filter(is_request))
     }
 
     /// The first new leaders of a partition between two events, and its logs that were opened or truncated.

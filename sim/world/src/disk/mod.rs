@@ -400,6 +400,33 @@ impl DiskControl {
         is_removed
     }
 
+    /// Removes the directory `dir` with its files, durably. Returns their paths and contents.
+    pub fn take_folder(&self, dir: &str) -> Vec<(String, Vec<u8>)> {
+        let prefix = format!("{dir}/");
+        let mut taken = Vec::new();
+        for path in self.files() {
+            if path.starts_with(&prefix) {
+                let contents = self.contents(&path).expect("it is a file");
+                self.remove_durable(&path);
+                taken.push((path, contents));
+            }
+        }
+
+        self.with("disk-remove", dir, |volume, _| {
+            let (parent, _) = dir.rsplit_once('/').unwrap_or_default();
+            if volume.remove_dir(dir).is_ok() {
+                let parent = volume.resolve(parent).expect("the directory was in it");
+                volume.dir_synced(parent, u64::MAX);
+            }
+        });
+        taken
+    }
+
+    /// Whether `bytes` more fit.
+    pub fn has_room_for(&self, bytes: u64) -> bool {
+        self.look(|volume| volume.free().is_none_or(|free| free >= bytes))
+    }
+
     /// The file at `path` as readers see it.
     pub fn contents(&self, path: &str) -> Option<Vec<u8>> {
         self.look(|volume| {

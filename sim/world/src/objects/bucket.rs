@@ -81,6 +81,11 @@ impl Bucket {
         self.with(|bucket| bucket.hangs_until)
     }
 
+    /// The size of the largest object that a node has written.
+    pub fn largest_write(&self) -> u64 {
+        self.with(|bucket| bucket.largest_write)
+    }
+
     /// The changes by nodes since the last call, oldest first. The first call begins the record.
     pub fn take_changes(&self) -> Vec<StoreChange> {
         self.with(|bucket| bucket.history.replace(Vec::new()).unwrap_or_default())

@@ -180,6 +180,8 @@ impl Store {
             .to_string();
         self.bucket.with(|bucket| {
             bucket.stats.late_writes += u64::from(is_late);
+            let bytes = content.as_ref().map_or(0, Bytes::len);
+            bucket.largest_write = bucket.largest_write.max(bytes as u64);
             bucket.send(StoreChange {
                 key,
                 content,

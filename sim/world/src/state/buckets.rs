@@ -102,6 +102,8 @@ pub(crate) struct BucketState {
     pub(crate) stats: StoreStats,
     /// Until when a fault lets a call wait for its timeout.
     pub(crate) hangs_until: Duration,
+    /// The size of the largest object that a node has written.
+    pub(crate) largest_write: u64,
     downloads: Vec<Download>,
 }
 

@@ -262,6 +262,26 @@ fn a_half_open_connection_is_reset_once_the_machine_is_back_and_something_is_sen
 }
 
 #[test]
+fn such_a_reset_also_comes_if_the_way_back_is_repaired_last() {
+    simulate(4, holder(), async |rig| {
+        let mut connection = rig.connect().await;
+        let block = |from: &Node, to: &Node, is_blocked| {
+            rig.world.link(from, to, |link| link.blocked = is_blocked);
+        };
+        rig.server.power_loss();
+        rig.server.restart();
+        block(&rig.client, &rig.server, true);
+        block(&rig.server, &rig.client, true);
+        connection.write.write_u8(1).await.unwrap();
+
+        block(&rig.client, &rig.server, false);
+        block(&rig.server, &rig.client, false);
+        let reset = ErrorKind::ConnectionReset;
+        assert_eq!(rig.next_byte(&mut connection, 20).await, Some(Err(reset)));
+    });
+}
+
+#[test]
 fn a_one_way_partition_blocks_one_direction_and_senders_give_up_eventually() {
     let ((), stats) = simulate(1, echo(), async |rig| {
         let mut connection = rig.connect().await;

@@ -394,7 +394,10 @@ impl File for HostFile {
                 let _call = opened.disk.work.writes.begin(0);
                 system::current().reserve(opened.file(), range)
             };
-            let reserved = self.0.disk.writes.run(reserve).await;
+
+            // On ext4 this waits for direct writes to the file, so it must not take the few threads
+            // that make all cached writes.
+            let reserved = self.0.disk.jobs.run(reserve).await;
             reserved.map_err(|error| self.0.failed("reserve space for", error))
         })
     }

@@ -9,19 +9,27 @@ use bytes::Bytes;
 
 use crate::{locked, system};
 
-/// The most bytes of one system call. A commit may find the disk busy with that many.
-const BUFFER_BYTES: usize = 1 << 20;
-
 type Buffer = &'static mut [u8];
 
-/// The buffers that are not in use. There are as many as writes have ever run at once.
-static BUFFERS: Mutex<Vec<Buffer>> = Mutex::new(Vec::new());
+/// Buffers of one size. There are as many as writes have ever run at once.
+struct Pool {
+    bytes: usize,
+    unused: Mutex<Vec<Buffer>>,
+}
+
+/// Its size is the most bytes of one system call. A commit may find the disk busy with that many.
+static LARGE: Pool = Pool::of(1 << 20);
+/// Many small writes run at once, and must not take a megabyte each.
+static SMALL: Pool = Pool::of(128 << 10);
 
 /// Writes `pieces`, which add up to whole blocks, to a `file` that bypasses the cache. Blocks.
 pub(crate) fn write(file: &File, offset: u64, pieces: &[Bytes]) -> io::Result<()> {
-    let buffer = take_buffer()?;
+    let bytes: usize = pieces.iter().map(Bytes::len).sum();
+    let pool = if bytes <= SMALL.bytes { &SMALL } else { &LARGE };
+
+    let buffer = pool.take()?;
     let written = write_through(buffer, file, offset, pieces);
-    locked(&BUFFERS).push(buffer);
+    locked(&pool.unused).push(buffer);
     written
 }
 
@@ -46,12 +54,21 @@ fn write_through(
     file.write_all_at(&buffer[..filled], offset)
 }
 
-fn take_buffer() -> io::Result<Buffer> {
-    let mut buffers = locked(&BUFFERS);
-    if buffers.is_empty() {
-        // A disk takes contiguous memory faster than scattered pages.
-        let page = system::current().huge_page()?;
-        buffers.extend(page.chunks_mut(BUFFER_BYTES));
+impl Pool {
+    const fn of(bytes: usize) -> Pool {
+        Pool {
+            bytes,
+            unused: Mutex::new(Vec::new()),
+        }
     }
-    Ok(buffers.pop().expect("a page is not empty"))
+
+    fn take(&self) -> io::Result<Buffer> {
+        let mut unused = locked(&self.unused);
+        if unused.is_empty() {
+            // A disk takes contiguous memory faster than scattered pages.
+            let page = system::current().huge_page()?;
+            unused.extend(page.chunks_mut(self.bytes));
+        }
+        Ok(unused.pop().expect("a page is not empty"))
+    }
 }

@@ -52,7 +52,7 @@ use crate::registration::Registration;
 use crate::replication::fetcher::FetcherContext;
 use crate::replication::fetchers::Fetchers;
 use crate::replication::isr_changes::IsrChanges;
-use crate::replication::{leader, replica_repair};
+use crate::replication::{lag_checks, replica_repair};
 use crate::replication_throttles::Throttles;
 use crate::schema_validation::SchemaValidation;
 use crate::share::{DeadLetterWriter, ShareServices, Shares, inherited_letters};
@@ -249,7 +249,6 @@ impl Broker {
             runtime,
             config: &config,
             metadata: &metadata,
-            purgatory: &services.purgatory,
             producer_ids: &producer_ids,
             topic_creation: &auto_topic_creation,
             recorder: &recorder,
@@ -413,7 +412,7 @@ impl Broker {
         );
         isr_changes.start();
         reports.start();
-        leader::start_lag_checks(runtime, metadata, server.replication.lag_time_max);
+        lag_checks::start(runtime, metadata, server.replication.lag_time_max);
         producer_expiry::start(
             runtime,
             directories,
@@ -547,7 +546,8 @@ impl Broker {
                 continue;
             }
 
-            jobs.start(async move { partition.close().await }).await;
+            let close = async move { partition.close().await.map_err(|error| error.to_string()) };
+            jobs.start(close).await;
         }
 
         jobs.finish().await.into_iter().collect()

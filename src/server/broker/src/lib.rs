@@ -60,6 +60,8 @@ pub use partition::audit::{LogDelay, PartitionStep, ReplicaView};
 pub use partition::copying::Expected;
 pub use partition::read::Readable;
 pub use partition::refused::Refused;
+pub use partition::tiering::NotChanged;
+pub use partition::writer::Unavailable;
 pub use partition::{Partition, Standing};
 pub use placement::stopped_logs::{StoppedLog, StoppedLogs};
 pub use service::{BrokerService, SERVED};

@@ -358,7 +358,7 @@ impl MetadataUpdates {
         let event = self.leadership_event(registered);
         self.fetchers.assign(partition, next).await;
         if matches!(event, Event::Follow { .. }) {
-            partition.state.with(|state| state.repair.follows()).await;
+            partition.note_following().await;
         }
 
         let change = MetadataChange {

@@ -72,7 +72,7 @@ fn log_end(snapshot: &Snapshot, id: TopicIdPartition) -> Option<LogEnd> {
         return None;
     }
 
-    let view = partition.state.with_now(|state| state.view());
+    let view = partition.view_now();
     let offset = view.log_end_offset.offset();
     let last_epoch = view.epochs().epoch_at(offset.plus(-1));
     Some(LogEnd {

@@ -124,7 +124,7 @@ impl UsageReports {
                 continue;
             };
 
-            let bytes = partition.state.with(|state| state.view().bytes()).await;
+            let bytes = partition.view().await.bytes();
             if bytes > 0 {
                 replicas.push(Replica {
                     id: partition.id,

@@ -190,7 +190,8 @@ impl<R: Rules> Active<R> {
             let made_progress =
                 !outcome.records.is_empty() || self.core.next_deadline() != Some(deadline);
             if !verify!(made_progress, "nothing was due at a deadline") {
-                break;
+                // The state is not at rest. The caller drops it, and loads it again.
+                return Ok(());
             }
             self.apply_own(Occasion::Deadline, outcome, now)?;
         }

@@ -209,7 +209,8 @@ impl Link {
                 .leader
                 .partition
                 .raise_start_in_epoch(self.leader.epoch, start);
-            Box::pin(raised).await.map_err(CopyError::Unavailable)?;
+            let raised = Box::pin(raised).await;
+            raised.map_err(|error| CopyError::Unavailable(error.to_string()))?;
         }
         Ok(())
     }

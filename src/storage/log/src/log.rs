@@ -15,8 +15,8 @@ use milena_types::{Instant, LeaderEpoch, LogEndOffset, Offset, Timestamp, TopicI
 use crate::damage::Damaged;
 use crate::directory::submission::{Submission, Writer};
 use crate::epochs::LeaderEpochs;
+use crate::folder::{FolderOwner, LogFolder};
 use crate::journal::format::Place;
-use crate::lease::PathLease;
 use crate::producers::Producers;
 use crate::read::readers::Readers;
 use crate::segment::Segment;
@@ -35,8 +35,7 @@ use crate::{AppendError, Journal, LogConfig, LogError, LogStep, LogView};
 pub struct Log {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) dir: String,
-    /// For tasks that use paths in `dir` without the writer.
-    pub(crate) lease: PathLease,
+    pub(crate) folder_owner: FolderOwner,
     pub(crate) topic_id: TopicId,
     pub(crate) config: LogConfig,
     pub(crate) writer: Writer,
@@ -179,6 +178,11 @@ impl Log {
         &self.dir
     }
 
+    /// That directory, for a task that works without the writer.
+    pub fn folder(&self) -> LogFolder {
+        self.folder_owner.handle(&self.disk, &self.dir)
+    }
+
     /// The settings.
     pub fn config(&self) -> &LogConfig {
         &self.config
@@ -223,7 +227,9 @@ impl Log {
     /// Makes this log the successor of `earlier`, a log with the same records. It takes over the
     /// start offsets of the epochs, because some epochs have no records any more, or none yet
     /// (KAFKA-20961). Everything else that was derived from the earlier log becomes invalid.
-    pub fn become_successor_of(&mut self, earlier: &Log) {
+    pub async fn become_successor_of(&mut self, earlier: &Log) {
+        earlier.folder_owner.end().await;
+
         always!(
             self.log_end_offset() == earlier.log_end_offset(),
             "the successor of a log has the same end offset"

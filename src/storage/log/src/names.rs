@@ -146,6 +146,16 @@ pub fn last_name_of(dir: &str, unique: Uuid, suffix: &'static str) -> String {
     format!("{front}{end}")
 }
 
+/// The unique part in the name of a deleted or stray log.
+pub(crate) fn unique_in(name: &str) -> Option<Uuid> {
+    if !is_deleted_dir(name) && !is_stray_dir(name) {
+        return None;
+    }
+    let (_, end) = name.rsplit_once('.')?;
+    let unique = u128::from_str_radix(end.get(..32)?, 16).ok()?;
+    Some(Uuid(unique.to_be_bytes()))
+}
+
 /// The directory of a partition's log.
 pub fn log_dir(topic: &TopicName, partition: PartitionIndex) -> String {
     format!("{topic}-{partition}")

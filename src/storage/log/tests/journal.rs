@@ -11,7 +11,7 @@ use std::time::Duration;
 use milena_log::journal::format::{BLOCK, FIRST_GROUP};
 use milena_log::journal::{GUARD, JOURNAL, is_marker};
 use milena_log::names::{DELETED_SUFFIX, segment_of};
-use milena_log::{JournalConfig, Log, LogConfig};
+use milena_log::{JournalConfig, Log, LogConfig, LogFolder};
 use milena_types::{LeaderEpoch, Offset, Uuid};
 use milena_world::{CrashDisk, DiskEffect, DiskFault, DiskOp, block_on};
 
@@ -258,6 +258,83 @@ fn a_new_log_gets_nothing_of_a_deleted_one_with_the_same_name_and_topic() {
     assert_eq!(story.values(DIR), ["first", "last"]);
     let log = block_on(story.process.open(DIR)).unwrap();
     assert_eq!(log.log_end_offset(), end);
+}
+
+#[test]
+fn the_records_of_a_folder_that_is_taken_away_are_kept_however_young_it_is() {
+    let story = Story::new(ROOMY);
+
+    // The folders of earlier logs with the same name and topic say nothing about this one.
+    block_on(story.busy_log(DIR).set_aside(Uuid::ONE)).unwrap();
+    let mut deleted = story.busy_log(DIR);
+    story.commit(&mut deleted, "deleted");
+    block_on(deleted.delete(Uuid::ONE)).unwrap();
+
+    let mut log = story.busy_log(DIR);
+    story.commit(&mut log, "acknowledged");
+    story.disk.power_loss_losing_all();
+    story.disk.control.take_folder(DIR);
+
+    let story = Story::on(story.disk, ROOMY);
+    assert!(story.has_lost(DIR));
+    let kept = story.kept().concat();
+    assert!(String::from_utf8_lossy(&kept).contains("acknowledged"));
+}
+
+#[test]
+fn a_deleted_log_keeps_its_folder_until_the_journal_has_freed_its_records() {
+    let delete = || {
+        let story = Story::new(ROOMY);
+        let mut log = story.busy_log(DIR);
+        story.commit(&mut log, "deleted");
+        log.set_config(LogConfig {
+            file_delete_delay_ms: 0,
+            ..LogConfig::DEFAULT
+        });
+        block_on(log.delete(Uuid::ONE)).unwrap();
+        block_on(story.process.points.deletion_queue().remove_due());
+        story
+    };
+    let files_of_log = |story: &Story| {
+        let paths = story.disk.paths();
+        paths.iter().filter(|path| path.starts_with(DIR)).count()
+    };
+
+    // Its space is free at once, and a replay still knows that it was deleted.
+    let story = delete();
+    assert_eq!(files_of_log(&story), 1);
+    let story = story.after_power_loss();
+    assert!(!story.has_lost(DIR) && story.kept().is_empty());
+
+    let story = delete();
+    story.wait_for_upkeep();
+    block_on(story.process.points.deletion_queue().remove_due());
+    assert_eq!(files_of_log(&story), 0);
+}
+
+#[test]
+fn a_folder_leads_nowhere_once_its_log_has_ended() {
+    let story = Story::new(ROOMY);
+    let closed_at_one = || {
+        let mut log = block_on(story.process.create(DIR)).unwrap();
+        story.commit(&mut log, "first");
+        block_on(log.close()).unwrap();
+        block_on(story.process.open(DIR)).unwrap()
+    };
+    let has_snapshot = |folder: &LogFolder| {
+        block_on(folder.stored_snapshot(Offset(1)))
+            .unwrap()
+            .is_some()
+    };
+
+    let old = closed_at_one();
+    let folder = old.folder();
+    assert!(has_snapshot(&folder));
+    block_on(old.delete(Uuid::ONE)).unwrap();
+
+    let new = closed_at_one();
+    assert!(has_snapshot(&new.folder()));
+    assert!(!has_snapshot(&folder));
 }
 
 #[test]

@@ -4,12 +4,15 @@
 
 use std::collections::BTreeSet;
 use std::error::Error;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use milena_client::{
     Acks, Client, ClientConfig, FetchOptions, HostPort, Producer, ProducerConfig, ProducerRecord,
     RpcConfig,
 };
+use milena_metadata::Verdict;
 use milena_runtime::sync::oneshot;
 use milena_runtime::{Lane, Runtime};
 use milena_types::{Offset, PartitionIndex, TopicName};
@@ -103,6 +106,8 @@ struct Twin {
     runtime: Runtime,
     /// The brokers with replicas. The first one has the active controller, if any of them has.
     brokers: Vec<Cluster>,
+    /// Whether a broker has heard that any is sidelined, or must hand a partition over.
+    has_acted: Arc<AtomicBool>,
 }
 
 /// What the writer of one partition has seen.
@@ -196,7 +201,9 @@ async fn compare(context: &RunContext, runtime: &Runtime, incident: Incident) ->
             one.acks, one.partition
         );
 
-        let has_grown = one.outage > other.outage + context.cluster.plan().session();
+        // Without an action, the two clusters differ only by chance, as in who wins an election.
+        let has_grown = acting.has_acted.load(Ordering::Relaxed)
+            && one.outage > other.outage + context.cluster.plan().session();
         let message = format!(
             "{writer} waits for {:.1?} in all, and for {:.1?} if nothing is sidelined",
             one.outage, other.outage
@@ -228,15 +235,23 @@ impl Twin {
         }
 
         // The judge of the run would take these nodes for its own.
-        cluster
-            .world
-            .add_auditor(&cluster.node_machines(), |_, _, _| {});
+        let has_acted = Arc::new(AtomicBool::new(false));
+        let acted = has_acted.clone();
+        let machines = cluster.node_machines();
+        cluster.world.add_auditor(&machines, move |_, subject, _| {
+            if let Some(verdict) = subject.downcast_ref::<Verdict>()
+                && !(verdict.sidelined.is_empty() && verdict.handovers.is_empty())
+            {
+                acted.store(true, Ordering::Relaxed);
+            }
+        });
         cluster.supervise();
 
         Twin {
             brokers: cluster.members().collect(),
             runtime: runtime.clone(),
             cluster,
+            has_acted,
         }
     }
 

@@ -4,6 +4,7 @@
 pub(super) mod disk_error;
 pub(super) mod failed_sync;
 pub(super) mod file_kind;
+pub mod folders;
 pub(super) mod full_disk;
 pub(super) mod journal;
 pub mod lost_journal;

@@ -239,6 +239,9 @@ impl State {
             return;
         };
         let Some(back) = self.arrival(to, from, 0) else {
+            // The sender goes on retransmitting, so a reset reaches it once the way back is free.
+            let conn = self.net.conns.get_mut(&id).expect("the caller has it");
+            conn.ends[side].reset_held = true;
             return;
         };
 

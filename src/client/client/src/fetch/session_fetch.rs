@@ -15,8 +15,25 @@ use crate::{ClientError, FetchOptions};
 
 /// A partition with its topic id, which is zero if the brokers do not support topic ids.
 pub(crate) type Key = (TopicId, TopicPartition);
+
 /// The partitions that a broker remembers for a reader.
-pub(crate) type Session = FetchSession<Key, FetchPosition>;
+#[derive(Default)]
+pub(crate) struct Session {
+    remembered: FetchSession<Key, FetchPosition>,
+    whole_requests: usize,
+}
+
+impl Session {
+    /// A broker fills its answer in the order of a whole request, and takes turns only within a session.
+    /// If it keeps forgetting the session, the first partition would starve the others.
+    fn take_turns(&mut self, request: &mut SessionRequest<Key, FetchPosition>) {
+        if request.is_whole() && !request.wanted.is_empty() {
+            let first = self.whole_requests % request.wanted.len();
+            request.wanted.rotate_left(first);
+            self.whole_requests += 1;
+        }
+    }
+}
 
 /// The fetch position of a partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -71,18 +88,19 @@ pub(crate) async fn fetch(
         .map(|(key, position)| (key.clone(), *position))
         .collect();
     let by_id = version >= TOPIC_IDS_SINCE;
-    let changes = if by_id {
-        session.next_request(wanted)
+    let mut changes = if by_id {
+        session.remembered.next_request(wanted)
     } else {
         SessionRequest::without_session(wanted)
     };
+    session.take_turns(&mut changes);
     let reply = connection
         .call_at(version, &request(&changes, limits))
         .await?;
 
     let error = ErrorCode::from_wire(reply.error_code).unwrap_or(ErrorCode::UnknownServerError);
     if by_id {
-        let has_session = session.handle_response(reply.session_id, error);
+        let has_session = session.remembered.handle_response(reply.session_id, error);
         if !has_session {
             return Ok(FetchResponse::default());
         }

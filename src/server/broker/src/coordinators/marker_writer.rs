@@ -5,15 +5,14 @@ use std::sync::Arc;
 use milena_group::{Request, Transaction};
 use milena_log::producers::NewMarker;
 use milena_probe::sometimes;
-use milena_replica::{AckWait, Acknowledgement};
+use milena_replica::AckWait;
 use milena_runtime::{Runtime, select};
 use milena_types::internal_topics::CONSUMER_OFFSETS;
 use milena_types::{ErrorCode, Instant, TopicIdPartition, TopicPartition};
 
 use crate::coordinators::group_rules::GroupRules;
 use crate::coordinators::topic_coordinators::TopicCoordinators;
-use crate::fetch::purgatory::{Expired, Purgatory};
-use crate::fetch::waiters::Kind;
+use crate::fetch::purgatory::Expired;
 use crate::metadata_view::{MetadataView, OPENING_WAIT};
 use crate::partition::Partition;
 use crate::partition::refused::Refused;
@@ -32,7 +31,6 @@ enum Progress {
 pub(crate) struct MarkerWriter {
     runtime: Runtime,
     metadata: MetadataView,
-    purgatory: Purgatory,
     groups: Arc<TopicCoordinators<GroupRules>>,
 }
 
@@ -40,13 +38,11 @@ impl MarkerWriter {
     pub(crate) fn new(
         runtime: &Runtime,
         metadata: &MetadataView,
-        purgatory: &Purgatory,
         groups: &Arc<TopicCoordinators<GroupRules>>,
     ) -> MarkerWriter {
         MarkerWriter {
             runtime: runtime.clone(),
             metadata: metadata.clone(),
-            purgatory: purgatory.clone(),
             groups: groups.clone(),
         }
     }
@@ -85,7 +81,7 @@ impl MarkerWriter {
         let code = match progress {
             Ok(Progress::Done(code)) => code,
             Ok(Progress::Appended(wait)) => {
-                match self.acknowledged(&partition, wait, deadline).await {
+                match partition.until_acknowledged(wait, deadline).await {
                     Ok(code) => code,
                     Err(Expired) => {
                         sometimes!("a marker was not committed in time");
@@ -172,25 +168,6 @@ impl MarkerWriter {
             Err(code) => code,
         };
         Ok(Progress::Done(code))
-    }
-
-    async fn acknowledged(
-        &self,
-        partition: &Partition,
-        wait: AckWait,
-        deadline: Instant,
-    ) -> Result<ErrorCode, Expired> {
-        let waiting = self
-            .purgatory
-            .add(Kind::Replication, &[&partition.waiters], deadline)
-            .await;
-
-        loop {
-            if let Acknowledgement::Done(code) = partition.acknowledgement(wait).await {
-                return Ok(code);
-            }
-            waiting.changed().await?;
-        }
     }
 
     /// The time at which `wait` will have passed.

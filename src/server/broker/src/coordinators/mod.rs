@@ -34,7 +34,6 @@ use milena_types::{TopicId, TopicName};
 use crate::broker_config::BrokerConfig;
 use crate::controller::auto_topic_creation::AutoTopicCreation;
 use crate::controller::producer_ids::ProducerIds;
-use crate::fetch::purgatory::Purgatory;
 use crate::metadata_view::MetadataView;
 use crate::recorder::Recorder;
 use crate::snapshot::Snapshot;
@@ -88,7 +87,6 @@ pub(crate) struct CoordinatorServices<'a> {
     pub(crate) runtime: &'a Runtime,
     pub(crate) config: &'a Arc<BrokerConfig>,
     pub(crate) metadata: &'a MetadataView,
-    pub(crate) purgatory: &'a Purgatory,
     pub(crate) producer_ids: &'a Arc<ProducerIds>,
     pub(crate) topic_creation: &'a AutoTopicCreation,
     pub(crate) recorder: &'a Recorder,
@@ -101,7 +99,6 @@ impl Coordinators {
             runtime,
             config,
             metadata,
-            purgatory,
             ..
         } = services;
         let node_id = config.server.node_id;
@@ -112,7 +109,7 @@ impl Coordinators {
 
         let rebalances = Counter::default();
         let groups = Arc::new(groups(services, &rebalances, &persister));
-        let marker_writer = MarkerWriter::new(runtime, metadata, purgatory, &groups);
+        let marker_writer = MarkerWriter::new(runtime, metadata, &groups);
 
         let marker_connections = MarkerConnections {
             regular: connections("markers"),

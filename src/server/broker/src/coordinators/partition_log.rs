@@ -52,7 +52,9 @@ impl Log for PartitionLog {
                 return Err(LogError::Fenced);
             }
 
-            self.partition.check_space().map_err(log_error)?;
+            self.partition
+                .check_space()
+                .map_err(|refusal| log_error(refusal.into()))?;
             let readable = self
                 .partition
                 .readable(self.leader_epoch)
@@ -144,11 +146,7 @@ impl History for Snapshot {
     fn skip_damage(&self, offset: Offset) -> Option<Offset> {
         let end = self.view.end_of_damage(offset)?;
         let is_of_groups = self.partition.name.topic.as_str() == CONSUMER_OFFSETS;
-        let is_only_replica = self.partition.state.with_now(|state| {
-            let leadership = state.replica.leadership();
-            leadership.is_some_and(|leadership| leadership.replicas.len() == 1)
-        });
-        if !is_of_groups || !is_only_replica {
+        if !is_of_groups || !self.partition.is_only_replica() {
             return None;
         }
 

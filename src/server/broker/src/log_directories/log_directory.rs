@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 use milena_config::JournalSettings;
-use milena_log::journal::Surroundings;
 use milena_log::names::{SIDELINED_EPOCHS, is_aside, is_rescue_dir};
 use milena_log::{Committer, Journal, JournalConfig, LogError, OffsetCheckpoint, RecoveryPoints};
 use milena_probe::audit;
@@ -17,8 +16,6 @@ use milena_types::{DirectoryId, Offset};
 
 use crate::bad_news::BadNews;
 
-/// With a shorter delay, a deleted folder may be gone before the next checkpoint.
-const QUICK_REMOVAL_MS: i64 = 10_000;
 /// As [`JournalConfig::flood_rate`].
 const FLOOD_RATE: u64 = 64 << 20;
 
@@ -84,11 +81,7 @@ impl LogDirectory {
             tail_bytes_max: tail_bytes_max.min(journal.bytes.saturating_mul(2)),
             flood_rate: FLOOD_RATE,
         };
-        let surroundings = Surroundings {
-            expected: high_watermarks.all().into_keys().collect(),
-            other_disks,
-        };
-        let journal = Journal::recover(runtime, &disk, &points, config, &surroundings).await?;
+        let journal = Journal::recover(runtime, &disk, &points, config, other_disks).await?;
 
         Ok(LogDirectory {
             id,
@@ -141,21 +134,6 @@ impl LogDirectory {
     pub(crate) fn forget_log(&self, dir: &str) {
         self.high_watermarks.forget(dir);
         self.changed.notify_one();
-    }
-
-    /// As [`LogDirectory::forget_log`], for a log whose folder will be gone after `delay_ms`.
-    ///
-    /// After a crash, a log that the checkpoint names and that has left no folder counts as taken away
-    /// by hand. Its last records would then come back from the journal, and be reported as lost.
-    pub(crate) async fn forget_deleted_log(&self, dir: &str, delay_ms: i64) {
-        self.forget_log(dir);
-
-        // A full disk must not hold up the deletion that frees it.
-        if delay_ms < QUICK_REMOVAL_MS
-            && let Err(error) = self.high_watermarks.forget_now(dir).await
-        {
-            tracing::warn!(log = dir, %error, "the checkpoint still names a deleted log");
-        }
     }
 
     /// Waits until a log is created or deleted.

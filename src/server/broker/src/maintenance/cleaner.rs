@@ -9,13 +9,11 @@
 use std::sync::Arc;
 
 use milena_config::{CleanerConfig, TopicConfig};
-use milena_log::clean::{
-    CleanError, CleanRules, Cleaning, DirtySection, KeyMemory, KeySecret, TaskContext, Throttle,
-};
+use milena_log::clean::{CleanError, CleanRules, KeyMemory, KeySecret, TaskContext, Throttle};
 use milena_probe::{always, audit, sometimes};
 use milena_runtime::sync::Notify;
 use milena_runtime::{Lane, Runtime, Shared, select};
-use milena_types::{DirectoryId, Offset, Timestamp};
+use milena_types::DirectoryId;
 
 use crate::bad_news::BadNews;
 use crate::log_directories::LogDirectories;
@@ -23,25 +21,8 @@ use crate::log_directories::log_directory::LogDirectory;
 use crate::maintenance::cleaning_schedule::{AfterFailure, CleaningSchedule, after_failure};
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
+use crate::partition::cleaning::Candidate;
 use crate::registration::Registration;
-
-/// A partition that may be cleaned, and its measurements.
-struct Candidate {
-    partition: Arc<Partition>,
-    rules: CleanRules,
-    dirt: DirtySection,
-    high_watermark: Offset,
-    /// How often its log had been truncated.
-    cuts: u64,
-}
-
-impl Candidate {
-    /// Whether the log was deleted or replaced since it was measured.
-    async fn is_gone(&self) -> bool {
-        let writer = self.partition.writer.lock().await;
-        writer.as_ref().is_none_or(|log| log.cuts() != self.cuts)
-    }
-}
 
 /// The cleaner of a log directory. Each cleaning has a clone, with the settings of its beginning.
 #[derive(Clone)]
@@ -192,10 +173,7 @@ impl Cleaner {
         let result = self.clean(candidate).await;
 
         let has_failed = matches!(result, Err(CleanError::NoSpace | CleanError::Read(_)));
-        let state = &candidate.partition.state;
-        state
-            .with(|state| state.has_failed_cleaning = has_failed)
-            .await;
+        candidate.partition.note_cleaning(has_failed).await;
 
         match result {
             Ok(()) => self.schedule.with(|schedule| schedule.cleaned(id)).await,
@@ -256,9 +234,7 @@ impl Cleaner {
                     error.to_string()
                 );
                 self.schedule.with_now(|schedule| schedule.exclude(id));
-                partition
-                    .state
-                    .with_now(|state| state.is_uncleanable = true);
+                partition.note_uncleanable();
             }
             AfterFailure::FailDirectory => partition.directory().fail(&format!("{name}: {error}")),
         }
@@ -331,7 +307,7 @@ impl Cleaner {
             throttle: &self.throttle,
             is_stopped: &is_stopped,
         };
-        let Ok(_maintenance) = partition.maintenance.try_lock() else {
+        let Some(_turn) = partition.try_turn_at_files() else {
             return Err(CleanError::Stopped("it is moving to another log directory"));
         };
         if partition.directory_id() != self.directory {
@@ -388,113 +364,6 @@ impl Cleaner {
 /// for other files.
 fn may_be_written(directory: &LogDirectory) -> bool {
     !directory.has_failed() && !directory.points().reserve().is_released()
-}
-
-impl Partition {
-    /// Measures the committed part of the log. `None` if it is out of service.
-    async fn measure(
-        self: &Arc<Partition>,
-        cleaned_to: Option<Offset>,
-        rules: CleanRules,
-    ) -> Option<Candidate> {
-        let writer = self.writer.lock().await;
-        let log = writer.as_ref()?;
-
-        let committed = self.committed_here().await.ok()?;
-        let high_watermark = committed.high_watermark.offset();
-        let stable = committed.last_stable_offset().offset();
-        let dirt = log.dirty_section(cleaned_to, stable, &rules, self.runtime.clock.wall());
-        audit!(log, (rules, dirt));
-        self.state
-            .with(|state| {
-                state.dirty_ratio = dirt.ratio();
-                state.has_failed_cleaning &= dirt.is_due(&rules);
-            })
-            .await;
-
-        Some(Candidate {
-            partition: self.clone(),
-            rules,
-            dirt,
-            high_watermark,
-            cuts: log.cuts(),
-        })
-    }
-
-    /// Begins to clean `candidate`. Markers and tombstones are removed only if `is_in_sync`: a
-    /// replica that has the records of a transaction and never gets its marker would keep it open
-    /// for ever, or give it the result of the producer's next one.
-    async fn begin_cleaning(
-        &self,
-        candidate: &Candidate,
-        is_in_sync: bool,
-    ) -> Result<Cleaning, CleanError> {
-        let writer = self.writer.lock().await;
-        let log = writer
-            .as_ref()
-            .ok_or(CleanError::Stopped("the log was closed"))?;
-        if log.cuts() != candidate.cuts {
-            return Err(CleanError::Stopped("the log was truncated"));
-        }
-
-        let mut now = self.runtime.clock.wall();
-        let mut rules = candidate.rules;
-        audit!(log, (rules, candidate.dirt, now));
-        if !is_in_sync {
-            // The cleaning runs as if it were time 0, when no delete horizon has passed. The
-            // retention grows by as much, so that new horizons are the same as with the real time.
-            rules.delete_retention_ms = rules.delete_retention_ms.saturating_add(now.get());
-            now = Timestamp(0);
-        }
-
-        // the markers of transactions to be cleaned may lie after an open transaction
-        Ok(log.begin_cleaning(candidate.dirt, candidate.high_watermark, rules, now))
-    }
-
-    /// Replaces the original segments with a cleaned one, and shows readers the new log.
-    async fn swap_in(&self, new: milena_log::clean::NewSegment) -> Result<(), CleanError> {
-        let mut writer = self.writer.lock().await;
-        if self.directory().has_failed() {
-            // the files that are left are removed when the log is opened next
-            return Err(CleanError::Stopped("the log directory failed"));
-        }
-        let Some(log) = writer.as_mut().filter(|_| !self.is_stopped()) else {
-            new.discard().await;
-            return Err(CleanError::Stopped("the log was closed"));
-        };
-
-        log.swap_in(new).await?;
-        self.state.with(|state| state.show(log)).await;
-        Ok(())
-    }
-
-    /// Writes the end of the clean part to the checkpoint. If that fails, the log is only cleaned
-    /// once more.
-    async fn note_cleaned(&self, end: Offset, cuts: u64) -> Result<(), CleanError> {
-        {
-            // while the writer is locked the log cannot be deleted: a later log of this name must
-            // not get this offset
-            let writer = self.writer.lock().await;
-            let log = writer
-                .as_ref()
-                .ok_or(CleanError::Stopped("the log was closed"))?;
-            if self.directory().has_failed() {
-                return Err(CleanError::Stopped("the log directory failed"));
-            }
-
-            // records that were appended after a truncation are not clean
-            if log.cuts() != cuts || !log.note_cleaned(end) {
-                return Err(CleanError::Stopped("the log was truncated"));
-            }
-        }
-
-        self.directory()
-            .points()
-            .cleaned()
-            .flush()
-            .await
-            .map_err(CleanError::of_write)
-    }
 }
 
 fn is_compacted(settings: &TopicConfig) -> bool {

@@ -68,7 +68,7 @@ fn start_retention_in(
 /// Lets a leader's log start at its first local record if its topic is no longer tiered. The rounds
 /// of tiered storage do that sooner, but none runs if the store has left the settings meanwhile.
 async fn drop_remote_part(metadata: &MetadataView, partition: &Partition) {
-    let view = partition.state.with(|state| state.view()).await;
+    let view = partition.view().await;
     if !has_remote_part(&view) {
         return;
     }

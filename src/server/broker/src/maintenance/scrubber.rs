@@ -93,11 +93,11 @@ impl Scrubber {
     async fn targets(&self) -> Vec<Target> {
         let mut targets = Vec::new();
         for partition in self.metadata.snapshot().await.online_in(self.directory) {
-            if let Some(log) = partition.writer.lock().await.as_ref() {
-                targets.extend(log.segments_to_scrub().map(|base| Target {
+            for base in partition.segments_to_scrub().await {
+                targets.push(Target {
                     partition: partition.id,
                     base,
-                }));
+                });
             }
         }
 

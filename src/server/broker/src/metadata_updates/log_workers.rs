@@ -185,7 +185,7 @@ impl LogWorkers {
         if kind == TaskKind::OpenDeferred
             && let Hosted::Online(partition) = &hosted
         {
-            let completeness = partition.state.with(|state| state.completeness).await;
+            let completeness = partition.condition().completeness;
             always!(
                 completeness != Completeness::LogLost,
                 "{dir}: a lost log is known before the broker is unfenced"
@@ -240,7 +240,7 @@ async fn delete(partition: &Arc<Partition>, has_moved: bool) {
         Removal::Delete
     };
 
-    if let Err(reason) = partition.remove(removal).await {
-        partition.directory().fail(&reason);
+    if let Err(error) = partition.remove(removal).await {
+        partition.directory().fail(&error.to_string());
     }
 }

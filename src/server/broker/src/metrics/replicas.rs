@@ -209,27 +209,28 @@ impl Reading {
     fn of(partition: &Partition, runtime: &Runtime) -> Reading {
         let now = runtime.now();
 
-        let view = partition.state.with_now(|state| state.view());
+        let view = partition.view_now();
         let bytes = view.bytes();
         let seen_at = view.producers.transaction_seen_at;
         let verifications = partition
             .verifications
             .with_now(|all| all.count(now.monotonic));
 
-        partition.state.with_now(|state| Reading {
-            is_leader: state.replica.is_leader(),
-            follower_lag: state.replica.follower_lag(),
+        let replica = partition.figures();
+        Reading {
+            is_leader: replica.is_leader,
+            follower_lag: replica.follower_lag,
             bytes,
             start_offset: view.log_start_offset.offset().get(),
             end_offset: view.log_end_offset.offset().get(),
-            is_damaged: state.is_damaged(),
+            is_damaged: replica.is_damaged,
             producers: view.producers.count,
             transaction_idle: seen_at.map(|seen_at| age(seen_at, now.wall)),
             verifications,
-            dirty_ratio: state.dirty_ratio,
-            is_uncleanable: state.is_uncleanable,
-            has_failed_cleaning: state.has_failed_cleaning,
-        })
+            dirty_ratio: replica.cleanings.dirty_ratio,
+            is_uncleanable: replica.cleanings.is_given_up,
+            has_failed_cleaning: replica.cleanings.has_failed,
+        }
     }
 }
 

@@ -1,27 +1,30 @@
-//! Appends of a leader. Steps of an append, with the writer locked:
+//! Appends of a leader. [`Partition::append_to`] has the steps of one, with the writer locked:
 //! 1. admit it (`admission.rs`);
 //! 2. check the transaction and the producer of a client's batches;
 //! 3. append to the log;
 //! 4. publish: show readers the new end, tell the core, and submit the records to the log directory's
 //!    group commit (`flush.rs`).
 //!
-//! Then the producer waits for its answer (`acknowledgement.rs`).
+//! Then the producer waits for its answer (`acknowledgement.rs`). `refusal.rs` lists every reason for
+//! which it is refused instead.
 
 use std::sync::Arc;
 
 use milena_batch::Batch;
 use milena_log::{AppendError, Log};
-use milena_probe::{always, audit, sometimes, verify};
-use milena_replica::{AckWait, Acks, Event};
+use milena_probe::{always, audit};
+use milena_replica::{AckWait, Acks};
 use milena_rpc::Request;
 use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, LogStartOffset, Offset, Timestamp};
 
 use crate::partition::audit::PartitionStep;
-use crate::partition::copying::check_duplicate;
+use crate::partition::refusal::Refusal;
 use crate::partition::refused::Refused;
 use crate::partition::traffic::Count;
 use crate::partition::verifications::{TransactionalBatch, Verification};
+use crate::partition::writer::{Change, Unavailable};
 use crate::partition::{Partition, State};
+use milena_security::quota::ProducerOwner;
 
 /// How many partitions of one request or response are appended to together. Each write is handed to
 /// another thread, and writes that come together share the cost of waking it.
@@ -43,6 +46,13 @@ pub(crate) struct Client {
     request: Option<Request>,
 }
 
+/// What is noted about the producer once its batches are in the log.
+struct CheckedProducer {
+    /// Whom to charge, if the producer is new to the log.
+    new_owner: Option<ProducerOwner>,
+    transactional: Option<TransactionalBatch>,
+}
+
 /// A successful append.
 #[derive(Clone, Copy, Debug)]
 pub struct Appended {
@@ -57,6 +67,45 @@ pub struct Appended {
 }
 
 impl Partition {
+    /// Appends to the locked log in the leader epoch `expected`, or in any if it is unknown.
+    pub(super) async fn append_to(
+        self: &Arc<Partition>,
+        log: &mut Log,
+        batches: Vec<Batch>,
+        acks: Acks,
+        origin: Origin,
+        expected: LeaderEpoch,
+    ) -> Result<Appended, Refusal> {
+        let admitted = self.admit(&batches, acks, expected).await?;
+        let leader_epoch = admitted.leader_epoch;
+
+        // This producer waits for no commit, so it would never learn that a kill has lost a tail.
+        if acks == Acks::None {
+            log.write_through();
+        }
+
+        let now = self.runtime.clock.wall();
+        let bytes: usize = batches.iter().map(|batch| batch.bytes.len()).sum();
+        let written = match origin {
+            Origin::Client(client) => {
+                let producer = self
+                    .check_producer(client, log, &batches, leader_epoch)
+                    .await?;
+                let appended = log.append(batches, leader_epoch, now).await;
+                appended.inspect(|appended| self.note_producer(producer, appended))
+            }
+            Origin::Coordinator => log.append_as_coordinator(batches, leader_epoch, now).await,
+        };
+        let appended = self.or_refusal(written).await?;
+
+        if appended.duplicate {
+            self.check_original(log, &appended, admitted).await?;
+        } else {
+            self.publish_append(log, &appended, bytes).await;
+        }
+        Ok(Appended::of(&appended, log, acks, leader_epoch))
+    }
+
     /// Appends `batches`, which are valid and come from one request. Returns once they are in the
     /// log or rejected; [`Partition::acknowledgement`] tells when the producer gets its reply. The
     /// first batch of a transaction needs a `verification` that the transaction coordinator has
@@ -114,10 +163,11 @@ impl Partition {
         origin: Origin,
         expected: LeaderEpoch,
     ) -> Result<Appended, Refused> {
-        let mut writer = self.writer_of_leader().await?;
+        always!(!batches.is_empty(), "an append of nothing");
+        let mut writer = self.as_leader().await?;
         let partition = self.clone();
         let append = Box::pin(async move {
-            let log = writer.as_mut().ok_or(ErrorCode::NotLeaderOrFollower)?;
+            let log = &mut *writer;
             if let (Origin::Client(_), [batch]) = (&origin, &batches[..]) {
                 audit!(
                     &partition.id,
@@ -130,7 +180,8 @@ impl Partition {
 
             let appended = partition
                 .append_to(log, batches, acks, origin, expected)
-                .await;
+                .await
+                .map_err(Refused::from);
             audit!(
                 &partition.id,
                 PartitionStep::Answers(match &appended {
@@ -143,122 +194,45 @@ impl Partition {
         self.unless_deposed(append).await
     }
 
-    /// Appends to the locked log in the leader epoch `expected`, or in any if it is unknown.
-    pub(crate) async fn append_to(
-        self: &Arc<Partition>,
-        log: &mut Log,
-        batches: Vec<Batch>,
-        acks: Acks,
-        origin: Origin,
-        expected: LeaderEpoch,
-    ) -> Result<Appended, Refused> {
-        always!(!batches.is_empty(), "an append of nothing");
-        let admitted = self.may_write(&batches, acks, expected).await?;
-        let leader_epoch = admitted.leader_epoch;
-
-        // This producer waits for no commit, so it would never learn that a kill has lost a tail.
-        if acks == Acks::None {
-            log.write_through();
-        }
-
-        let bytes: usize = batches.iter().map(|batch| batch.bytes.len()).sum();
-        let appended = match origin {
-            Origin::Client(client) => self.write_for(client, log, batches, leader_epoch).await?,
-            Origin::Coordinator => {
-                let now = self.runtime.clock.wall();
-                let written = log.append_as_coordinator(batches, leader_epoch, now).await;
-                self.or_refusal(written).await?
-            }
-        };
-
-        if appended.duplicate {
-            self.check_original(log, &appended, admitted.ambiguous)
-                .await?;
-        } else {
-            self.publish_append(log, &appended, bytes).await;
-        }
-
-        let required = LogEndOffset(appended.last_offset.next());
-        always!(
-            required <= log.log_end_offset(),
-            "{}: the log ends before what was appended to it",
-            self.name
-        );
-        Ok(Appended {
-            base_offset: appended.base_offset,
-            log_append_time: appended.log_append_time,
-            log_start: log.log_start_offset(),
-            wait: AckWait {
-                acks,
-                leader_epoch,
-                required,
-            },
-        })
-    }
-
-    /// Checks the transaction and the producer of a client's batches, and writes them.
-    async fn write_for(
+    /// Rolls the segment if that is due, and checks the transaction and the producer of a client's batches.
+    /// The log checks their sequences.
+    async fn check_producer(
         &self,
         client: Client,
         log: &mut Log,
-        batches: Vec<Batch>,
+        batches: &[Batch],
         leader_epoch: LeaderEpoch,
-    ) -> Result<milena_log::Appended, Refused> {
-        let now = self.runtime.clock.wall();
-        let rolled = log.roll_for(&batches[0], now).await;
+    ) -> Result<CheckedProducer, Refusal> {
+        // Kafka rolls first, so also for a batch that it refuses.
+        let rolled = log.roll_for(&batches[0], self.runtime.clock.wall()).await;
         self.or_refusal(rolled).await?;
         if log.violation().is_some() {
-            self.show(log).await;
-            return Err(ErrorCode::KafkaStorageError.into());
+            self.publish(log, Change::Rearranged).await;
+            return Err(Unavailable::Stopped.into());
         }
 
-        self.check_transactions(log, &batches, client.verification.as_ref(), leader_epoch)?;
+        self.check_transactions(log, batches, client.verification.as_ref(), leader_epoch)?;
         let memory = &self.services.producer_memory;
         let new_owner = match &client.request {
-            Some(request) => memory.admit(self.id, log, &batches, request, &*self.runtime.clock)?,
+            Some(request) => memory.admit(self.id, log, batches, request, &*self.runtime.clock)?,
             None => None,
         };
 
-        let transactional = TransactionalBatch::of(&batches[0].header);
-        let written = log.append(batches, leader_epoch, now).await;
-        let appended = self.or_refusal(written).await?;
+        Ok(CheckedProducer {
+            new_owner,
+            transactional: TransactionalBatch::of(&batches[0].header),
+        })
+    }
 
-        if let Some(owner) = new_owner {
-            memory.charge(owner);
+    fn note_producer(&self, producer: CheckedProducer, appended: &milena_log::Appended) {
+        if let Some(owner) = producer.new_owner {
+            self.services.producer_memory.charge(owner);
         }
-        if let Some(batch) = transactional
+        if let Some(batch) = producer.transactional
             && !appended.duplicate
         {
             self.end_verification(&batch);
         }
-        Ok(appended)
-    }
-
-    /// Checks that the log has the `original` of a batch that came a second time.
-    async fn check_original(
-        &self,
-        log: &Log,
-        original: &milena_log::Appended,
-        ambiguous: Option<Box<Batch>>,
-    ) -> Result<(), Refused> {
-        // Its offsets may come from a producer snapshot.
-        let log_end = log.log_end_offset();
-        let check = |_: &mut State| {
-            verify!(
-                original.last_offset < log_end.offset(),
-                "the log has the original of a duplicate: {original:?}"
-            );
-            Ok(())
-        };
-        self.state
-            .with(|state| self.in_service(state, check))
-            .await?;
-
-        if let Some(batch) = ambiguous {
-            Box::pin(check_duplicate(&log.view(), &batch, original.base_offset)).await?;
-        }
-        sometimes!("a batch came a second time and was answered with its first offset");
-        Ok(())
     }
 
     async fn publish_append(
@@ -271,25 +245,41 @@ impl Partition {
         self.traffic.add(Count::RecordsIn, records.unsigned_abs());
         self.traffic.add(Count::BytesIn, bytes as u64);
 
-        let log_end = log.log_end_offset();
-        let publish = |state: &mut State, log: &Log| {
-            state.show(log);
-            self.react(state, Event::Appended { log_end });
-        };
+        let publish = |state: &mut State, log: &Log| self.publish_in(state, log, Change::Appended);
         self.change_and_sync(log, publish).await;
     }
 
     /// Turns an error of the log into the one for the producer.
-    async fn or_refusal<T>(&self, result: Result<T, AppendError>) -> Result<T, Refused> {
+    async fn or_refusal<T>(&self, result: Result<T, AppendError>) -> Result<T, Refusal> {
         self.release_reserve_for(result.as_ref().err()).await;
         result.map_err(|error| self.refusal(error))
     }
 
     /// The error for the producer. After an error of the disk, the log directory is out of service.
-    pub(crate) fn refusal(&self, error: AppendError) -> Refused {
+    pub(super) fn refusal(&self, error: AppendError) -> Refusal {
         if matches!(error, AppendError::Storage { .. }) {
             self.directory().fail(&format!("{}: {error}", self.name));
         }
-        Refused::because(error.code(), error.to_string())
+        Refusal::Log(error)
+    }
+}
+
+impl Appended {
+    fn of(written: &milena_log::Appended, log: &Log, acks: Acks, epoch: LeaderEpoch) -> Appended {
+        let required = LogEndOffset(written.last_offset.next());
+        always!(
+            required <= log.log_end_offset(),
+            "{log:?}: the log ends before what was appended to it"
+        );
+        Appended {
+            base_offset: written.base_offset,
+            log_append_time: written.log_append_time,
+            log_start: log.log_start_offset(),
+            wait: AckWait {
+                acks,
+                leader_epoch: epoch,
+                required,
+            },
+        }
     }
 }

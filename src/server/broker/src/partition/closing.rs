@@ -11,11 +11,11 @@ use crate::partition::Partition;
 impl Partition {
     /// Syncs and closes the log: every later append is rejected. Fails if something could not be
     /// synced; then the log is not marked as synced.
-    pub(crate) async fn close(self: &Arc<Partition>) -> Result<(), String> {
-        let mut writer = self.writer.lock().await;
-        let Some(mut log) = writer.take() else {
+    pub(crate) async fn close(self: &Arc<Partition>) -> Result<(), LogError> {
+        let Ok(mut writer) = self.for_new_role().await else {
             return Ok(());
         };
+        let mut log = writer.take();
 
         // all submissions must have ended before the log can be marked as synced
         self.sync_everything(&mut log).await;
@@ -23,7 +23,8 @@ impl Partition {
         if self.directory().has_failed() {
             let reason = self.directory().failed().await;
             log.fence(reason.clone());
-            return Err(reason);
+            let dir = self.name.to_string();
+            return Err(LogError::Fenced { dir, cause: reason });
         }
 
         // Closing saves indexes, epochs and producers, and the next start would trust them.
@@ -31,20 +32,17 @@ impl Partition {
             return Ok(());
         }
 
-        log.close()
-            .await
-            .map(drop)
-            .map_err(|error| format!("{}: {error}", self.name))
+        log.close().await.map(drop)
     }
 
     /// Deletes the log without syncing it, or sets it aside. Every later append is rejected, and the
     /// name of its directory is free when this returns.
-    pub(crate) async fn remove(self: &Arc<Partition>, removal: Removal) -> Result<(), String> {
+    pub(crate) async fn remove(self: &Arc<Partition>, removal: Removal) -> Result<(), LogError> {
         self.stop_leading().await;
-        let mut writer = self.writer.lock().await;
-        let Some(log) = writer.take() else {
+        let Ok(mut writer) = self.for_new_role().await else {
             return Ok(());
         };
+        let log = writer.take();
 
         self.until_synced().await;
         if self.directory().has_failed() {
@@ -52,17 +50,13 @@ impl Partition {
             return Ok(());
         }
 
-        let delay_ms = log.config().file_delete_delay_ms;
-        self.directory()
-            .forget_deleted_log(&self.name.to_string(), delay_ms)
-            .await;
+        self.directory().forget_log(&self.name.to_string());
 
         let unique = self.runtime.entropy.uuid();
-        let removed = match removal {
+        match removal {
             Removal::Delete => log.delete(unique).await,
             Removal::SetAside => Box::pin(self.keep_whole(log, rescue_id(unique))).await,
-        };
-        removed.map_err(|error| format!("{}: {error}", self.name))
+        }
     }
 
     async fn keep_whole(&self, log: Log, unique: Uuid) -> Result<(), LogError> {

@@ -1,6 +1,37 @@
 //! The condition of a replica: how much of what is committed it has, and whether damage in its log
 //! is being repaired. Pure.
 
+use milena_types::DirectoryId;
+
+use crate::partition::read_errors::ReadErrors;
+
+/// All that a replica knows about that, beside the damage that its log knows.
+#[derive(Clone, Copy)]
+pub(crate) struct Condition {
+    pub(crate) completeness: Completeness,
+    pub(crate) repair: Repair,
+    pub(super) read_errors: ReadErrors,
+    /// The directory that this process reported last for this log. The report may still be under
+    /// way.
+    pub(crate) reported_directory: Option<DirectoryId>,
+}
+
+impl Condition {
+    pub(super) fn new() -> Condition {
+        Condition {
+            completeness: Completeness::Behind,
+            repair: Repair::Nothing,
+            read_errors: ReadErrors::default(),
+            reported_directory: None,
+        }
+    }
+
+    /// Whether reads of the log keep failing.
+    pub(super) fn is_unreadable(&self) -> bool {
+        self.read_errors.have_lasted()
+    }
+}
+
 /// How much of what its leader has committed a replica has, as far as this node knows.
 ///
 /// A new replica is `Behind`. One whose log the metadata counts on, but which was gone at the

@@ -16,17 +16,13 @@ use milena_mirror_rules::cut_over::PRODUCER_ID_RANGE;
 use milena_mirror_rules::{Gate, OpenTransaction, Phase, Position, Truncation};
 use milena_probe::{audit, reachable};
 use milena_replica::{Acks, Event};
-use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, Offset, TopicIdPartition};
+use milena_types::{ErrorCode, LeaderEpoch, Offset, TopicIdPartition};
 
+use super::refusal::Refusal;
 use super::refused::Refused;
 use super::traffic::Count;
+use super::writer::{Change, Writer};
 use super::{Partition, State};
-
-const READ_ONLY: &str =
-    "The topic is a read-only copy until its mirror is promoted or failed over.";
-
-const SHARED_ID: &str =
-    "Another producer has the same id, from the source of a mirror: restart this producer.";
 
 /// What mirrors ask of a partition.
 #[derive(Clone, Copy, Debug)]
@@ -42,7 +38,7 @@ pub(crate) struct CopyRules {
 }
 
 impl CopyRules {
-    pub(super) const NONE: CopyRules = CopyRules {
+    const NONE: CopyRules = CopyRules {
         gate: Gate::ORDINARY,
         truncation: None,
         has_own_retention: false,
@@ -74,35 +70,86 @@ pub struct Expected {
     pub end: Offset,
 }
 
-impl State {
-    /// The offset below which retention may delete. A copy keeps what its source may still have:
-    /// its settings can be out of date, and it would never fetch those records again. Followers
-    /// learn the log start from their leader.
-    pub(crate) fn retention_bound(&self, at_most: Offset) -> Offset {
-        if self.check_gate().is_ok() || self.copy.has_own_retention {
-            return at_most;
-        }
-        let gone_below = self.source_start.max(self.view.log_start_offset.offset());
-        at_most.min(gone_below)
-    }
+/// What a replica knows about its topic as a copy.
+pub(super) struct CopyState {
+    /// They change with the writer locked, and are set before the first leader.
+    pub(super) rules: CopyRules,
+    /// The log start offset of the source, as far as this replica has seen it.
+    source_start: Offset,
+}
 
+/// Who may change a log.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Writers {
+    Clients,
+    Mirror,
+    /// The cut-over is under way.
+    Nobody,
+}
+
+impl Writers {
     /// Fails unless clients and coordinators may change the log.
-    pub(super) fn check_gate(&self) -> Result<(), Refused> {
-        match self.copy.gate {
-            gate if gate.is_open(self.view.log_end_offset.offset()) => Ok(()),
-            Gate::Copying => Err(Refused::because(ErrorCode::PolicyViolation, READ_ONLY)),
-            // The cut-over is under way, and clients retry this error.
-            Gate::Opening | Gate::Open(_) => Err(ErrorCode::NotLeaderOrFollower.into()),
+    pub(super) fn admit_clients(self) -> Result<(), Refusal> {
+        match self {
+            Writers::Clients => Ok(()),
+            Writers::Mirror => Err(Refusal::ReadOnlyCopy),
+            Writers::Nobody => Err(Refusal::CuttingOver),
         }
     }
 }
 
+impl CopyState {
+    pub(super) const NONE: CopyState = CopyState {
+        rules: CopyRules::NONE,
+        source_start: Offset::ZERO,
+    };
+
+    pub(super) fn writers(&self, view: &LogView) -> Writers {
+        match self.rules.gate {
+            gate if gate.is_open(view.log_end_offset.offset()) => Writers::Clients,
+            Gate::Copying => Writers::Mirror,
+            Gate::Opening | Gate::Open(_) => Writers::Nobody,
+        }
+    }
+
+    /// The batch of an append, if its producer id is from before the cluster had a range of its own.
+    /// A producer of another cluster may then have the same one.
+    pub(super) fn with_ambiguous_producer(&self, batches: &[Batch]) -> Option<Box<Batch>> {
+        let [batch] = batches else { return None };
+        let is_ambiguous = (0..PRODUCER_ID_RANGE).contains(&batch.header.producer_id.get())
+            && self.rules.expects_stragglers;
+        is_ambiguous.then(|| Box::new(batch.clone()))
+    }
+
+    fn retention_bound(&self, view: &LogView, at_most: Offset) -> Offset {
+        if self.writers(view) == Writers::Clients || self.rules.has_own_retention {
+            return at_most;
+        }
+        let gone_below = self.source_start.max(view.log_start_offset.offset());
+        at_most.min(gone_below)
+    }
+}
+
 impl Partition {
+    /// The offset below which retention may delete. A copy keeps what its source may still have:
+    /// its settings can be out of date, and it would never fetch those records again. Followers
+    /// learn the log start from their leader.
+    pub(crate) async fn retention_bound(&self, at_most: Offset) -> Offset {
+        let bound = |state: &mut State| state.copy.retention_bound(&state.view, at_most);
+        self.state.with(bound).await
+    }
+
+    /// Fails unless clients and coordinators may change the log.
+    pub(super) async fn check_gate(&self) -> Result<(), Refused> {
+        let writers = self.state.with(|state| state.copy.writers(&state.view));
+        Ok(writers.await.admit_clients()?)
+    }
+
     /// Where the log stands, if this broker leads in `epoch` and `gate` is in effect.
     pub fn copy_position(&self, epoch: LeaderEpoch, gate: Gate) -> Result<Position, Refused> {
         let committed = self.committed_in_epoch(epoch)?.offset();
         self.state.with_now(|state| {
-            if state.copy.gate != gate {
+            if state.copy.rules.gate != gate {
                 return Err(ErrorCode::NotLeaderOrFollower.into());
             }
             let start = state.view.log_start_offset.offset();
@@ -119,8 +166,8 @@ impl Partition {
         &self,
         expected: Expected,
     ) -> Result<Vec<OpenTransaction>, Refused> {
-        let mut writer = self.writer.lock().await;
-        let producers = self.log_if(&mut writer, expected)?.producers();
+        let log = self.as_mirror(expected).await?;
+        let producers = log.producers();
 
         let mut open = Vec::new();
         for (first, id) in producers.transactions().open().iter() {
@@ -144,8 +191,7 @@ impl Partition {
         expected: Expected,
         batches: &[Batch],
     ) -> Result<(), Refused> {
-        let mut writer = self.writer.lock().await;
-        let log = self.log_if(&mut writer, expected)?;
+        let log = &mut *self.as_mirror(expected).await?;
         self.state
             .with(|state| state.replica.check_append(Acks::All))
             .await?;
@@ -163,7 +209,7 @@ impl Partition {
         audit!(&*log, LogStep::Appends(vec![records.clone()]));
         let appended = self.append_chunks(log, records, expected.epoch).await;
         if let Err(error @ AppendError::Storage { .. }) = appended {
-            return Err(self.refusal(error));
+            return Err(self.refusal(error).into());
         }
 
         // After other errors, the first chunks may be in the log.
@@ -182,8 +228,7 @@ impl Partition {
 
     /// Lets an empty log start at `start`, beyond its end.
     pub async fn start_copy_at(&self, expected: Expected, start: Offset) -> Result<(), Refused> {
-        let mut writer = self.writer.lock().await;
-        let log = self.log_if(&mut writer, expected)?;
+        let log = &mut *self.as_mirror(expected).await?;
         let is_empty = log.log_start_offset().offset() == expected.end;
         if !is_empty || start <= expected.end || start > OFFSET_MAX {
             return Err(ErrorCode::OffsetOutOfRange.into());
@@ -198,7 +243,7 @@ impl Partition {
 
     /// Lets retention delete what the source has deleted.
     pub fn note_source_start(&self, start: Offset) {
-        self.state.with_now(|state| state.source_start = start);
+        self.state.with_now(|state| state.copy.source_start = start);
     }
 
     /// Where this replica must cut its log before it leads as `event` says.
@@ -236,45 +281,25 @@ impl Partition {
         if self.directory().has_failed() {
             return;
         }
-        let log_end = match log.truncate_to(from).await {
-            Ok(log_end) => log_end,
-            Err(error) => {
-                tracing::error!(partition = %self.name, %error, "the tail was not cut");
-                self.deletion_failed(&error);
-                return;
-            }
-        };
+        if let Err(error) = log.truncate_to(from).await {
+            tracing::error!(partition = %self.name, %error, "the tail was not cut");
+            self.deletion_failed(&error);
+            return;
+        }
 
         reachable!("mirror: a leader cut the tail of an old source");
         tracing::info!(partition = %self.name, %from, "the saved tail is cut for a reversal");
-        self.state
-            .with(|state| {
-                state.flush.truncated(log_end);
-                state.show(log);
-                self.react(state, Event::Truncated { log_end });
-            })
-            .await;
+        self.publish(log, Change::Truncated).await;
     }
 
-    /// The batch of an append, if its producer id is from before the cluster had a range of its own.
-    /// A producer of another cluster may then have the same one.
-    pub(super) fn with_ambiguous_producer(state: &State, batches: &[Batch]) -> Option<Box<Batch>> {
-        let [batch] = batches else { return None };
-        let is_ambiguous = (0..PRODUCER_ID_RANGE).contains(&batch.header.producer_id.get())
-            && state.copy.expects_stragglers;
-        is_ambiguous.then(|| Box::new(batch.clone()))
-    }
-
-    fn log_if<'a>(
-        &self,
-        writer: &'a mut Option<Log>,
-        expected: Expected,
-    ) -> Result<&'a mut Log, Refused> {
+    /// The writer, if the replica is as `expected`.
+    async fn as_mirror(&self, expected: Expected) -> Result<Writer, Refused> {
+        let writer = self.for_upkeep().await?;
         let position = self.copy_position(expected.epoch, expected.gate)?;
-        match writer {
-            Some(log) if position.end == expected.end => Ok(log),
-            _ => Err(ErrorCode::NotLeaderOrFollower.into()),
+        if position.end != expected.end {
+            return Err(ErrorCode::NotLeaderOrFollower.into());
         }
+        Ok(writer)
     }
 
     /// Shows the log to readers and to the core.
@@ -285,16 +310,10 @@ impl Partition {
         }
 
         self.state.with_now(|state| {
-            state.show(log);
             if has_restarted {
-                let at = log.log_start_offset().offset();
-                state.flush.truncated(LogEndOffset(at));
-                self.react(state, Event::Restored { at });
+                self.publish_in(state, log, Change::Skipped(log.log_start_offset().offset()));
             }
-            let appended = Event::Appended {
-                log_end: log.log_end_offset(),
-            };
-            self.react(state, appended);
+            self.publish_in(state, log, Change::Appended);
         });
     }
 }
@@ -305,29 +324,28 @@ pub(super) async fn check_duplicate(
     view: &LogView,
     batch: &Batch,
     offset: Offset,
-) -> Result<(), Refused> {
+) -> Result<(), Refusal> {
     if offset < view.local_start() {
         return Ok(());
     }
+
+    let unreadable = Refusal::UnreadableOriginal;
     let slice = view
         .read(offset, 1, view.log_end_offset.offset(), true)
         .await
-        .map_err(|error| error.code())?;
+        .map_err(|error| unreadable(error.code()))?;
     let mut bytes = slice
         .bytes()
         .await
-        .map_err(|_| ErrorCode::KafkaStorageError)?;
+        .map_err(|_| unreadable(ErrorCode::KafkaStorageError))?;
 
-    if let Some(stored) = Batch::split_first(&mut bytes)?
+    if let Some(stored) = Batch::split_first(&mut bytes).map_err(Refusal::InvalidBatch)?
         && stored.header.base_offset == offset
         && stored.header.records_count == batch.header.records_count
-        && !has_same_content(&stored, batch)?
+        && !has_same_content(&stored, batch).map_err(Refusal::InvalidBatch)?
     {
         reachable!("mirror: two producers had the same id");
-        return Err(Refused::because(
-            ErrorCode::OutOfOrderSequenceNumber,
-            SHARED_ID,
-        ));
+        return Err(Refusal::SharedProducerId);
     }
     Ok(())
 }

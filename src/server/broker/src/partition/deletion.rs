@@ -4,12 +4,13 @@
 
 use std::sync::Arc;
 
-use milena_log::{Log, LogError};
+use milena_log::LogError;
 use milena_probe::{always, audit, sometimes};
 use milena_types::{ErrorCode, LeaderEpoch, LogStartOffset, Offset};
 
 use super::audit::PartitionStep;
 use crate::partition::Partition;
+use crate::partition::writer::Change;
 
 /// DeleteRecords: the offset that stands for the high watermark.
 const TO_HIGH_WATERMARK: i64 = -1;
@@ -21,16 +22,14 @@ impl Partition {
         self: &Arc<Partition>,
         to: Offset,
     ) -> Result<Offset, ErrorCode> {
-        let mut writer = self.writer.lock().await;
-        let log = writer.as_mut().ok_or(ErrorCode::NotLeaderOrFollower)?;
+        let log = &mut *self.as_leader().await?;
 
         let high_watermark = self
             .readable(LeaderEpoch::UNKNOWN)
             .await?
             .high_watermark
             .offset();
-        let gate = self.state.with(|state| state.check_gate()).await;
-        gate.map_err(|refused| refused.code)?;
+        self.check_gate().await.map_err(|refused| refused.code)?;
 
         let to = if to.get() == TO_HIGH_WATERMARK {
             high_watermark
@@ -46,9 +45,8 @@ impl Partition {
             to > log.log_start_offset().offset()
         );
 
-        // A restored log that this empties must not be taken for one that awaits its records.
         self.state
-            .with(|state| state.has_nothing_to_restore = !state.awaits_restore())
+            .with(|state| state.restore.before_deletion(&state.view))
             .await;
 
         audit!(&self.id, PartitionStep::Deletes(to.min(high_watermark)));
@@ -58,7 +56,7 @@ impl Partition {
             start.offset() >= to,
             "DeleteRecords ends with the log starting there, or later"
         );
-        self.show(log).await;
+        self.publish(log, Change::Rearranged).await;
 
         // waiting followers learn the new log start
         self.waiters.wake_all();
@@ -74,8 +72,9 @@ impl Partition {
 
     /// Applies the retention settings.
     pub(crate) async fn retain(self: &Arc<Partition>) {
-        let mut writer = self.writer.lock().await;
-        let Some(log) = writer.as_mut() else { return };
+        let Ok(log) = &mut self.for_upkeep().await else {
+            return;
+        };
 
         // followers use the high watermark that they know, as in Kafka
         let Ok(committed) = self.committed_here().await else {
@@ -83,10 +82,7 @@ impl Partition {
         };
 
         let high_watermark = committed.high_watermark.offset();
-        let bound = self
-            .state
-            .with(|state| state.retention_bound(high_watermark))
-            .await;
+        let bound = self.retention_bound(high_watermark).await;
         match log.retain(bound, self.runtime.clock.wall()).await {
             Ok(done) if done.plan.delete > 0 => {
                 sometimes!("retention deleted segments");
@@ -96,7 +92,7 @@ impl Partition {
                     "L17: {}",
                     self.name
                 );
-                self.show(log).await;
+                self.publish(log, Change::Rearranged).await;
                 self.waiters.wake_all();
                 self.sync_later(log).await;
             }
@@ -108,7 +104,7 @@ impl Partition {
     }
 
     /// Handles a failed change of the log start; the error for the client.
-    pub(crate) fn deletion_failed(&self, error: &LogError) -> ErrorCode {
+    pub(super) fn deletion_failed(&self, error: &LogError) -> ErrorCode {
         match error {
             LogError::Io { error: cause, .. } if milena_log::is_no_space(cause) => {
                 sometimes!("there was no space to store a log start offset");
@@ -128,15 +124,5 @@ impl Partition {
         }
 
         error.code()
-    }
-
-    /// Shows readers the current log.
-    pub(super) async fn show(&self, log: &Log) {
-        self.state
-            .with(|state| {
-                state.show(log);
-                self.stop_if_violated(state).send();
-            })
-            .await;
     }
 }

@@ -5,28 +5,64 @@
 use std::sync::Arc;
 
 use milena_batch::BatchHeader;
-use milena_log::Log;
 use milena_probe::sometimes;
 use milena_replica::{AckWait, Acknowledgement, Acks, Event, Replica};
-use milena_runtime::sync::OwnedMutexGuard;
 use milena_runtime::{BoxFuture, Lane, select};
 use milena_types::internal_topics::is_internal;
 use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, Offset};
 
 use crate::partition::refused::Refused;
+use crate::partition::writer::Unavailable;
 use crate::partition::{Partition, State};
+
+/// What a replica must know to hand its leadership over without a loss.
+pub(super) struct Handover {
+    /// The last leader epoch that ended without the writer.
+    deposed_in: Option<LeaderEpoch>,
+    /// The end of the last append of a client that does not wait for the followers.
+    lone_end: Offset,
+    /// The same for what an earlier leader or process may have taken. Only an idempotent producer
+    /// surely has `acks=all`, and the opening of a log does not show even that.
+    inherited_end: Offset,
+}
+
+impl Handover {
+    /// The state for a log that was opened with this end.
+    pub(super) fn new(log_end: LogEndOffset) -> Handover {
+        Handover {
+            deposed_in: None,
+            lone_end: Offset::ZERO,
+            inherited_end: log_end.offset(),
+        }
+    }
+
+    /// Notes that the leader may have acknowledged the records below `end` by itself.
+    pub(super) fn inherit(&mut self, end: Offset) {
+        self.inherited_end = self.inherited_end.max(end);
+    }
+
+    pub(super) fn truncated(&mut self, log_end: LogEndOffset) {
+        self.lone_end = self.lone_end.min(log_end.offset());
+        self.inherited_end = self.inherited_end.min(log_end.offset());
+    }
+}
 
 impl Partition {
     /// Notes that the records below `end` may be acknowledged without the followers.
     pub(super) async fn note_lone_append(&self, end: LogEndOffset) {
-        let note = |state: &mut State| state.lone_end = state.lone_end.max(end.offset());
+        let note =
+            |state: &mut State| state.handover.lone_end = state.handover.lone_end.max(end.offset());
         self.state.with(note).await;
     }
 
     /// The end of the records that this leader may have acknowledged without the followers.
     pub(crate) fn lone_end(&self) -> Offset {
-        self.state
-            .with_now(|state| state.lone_end.min(state.replica.own_end().offset()))
+        self.state.with_now(|state| {
+            state
+                .handover
+                .lone_end
+                .min(state.replica.own_end().offset())
+        })
     }
 
     /// Whether any successor would have the records below `end`, and those that this leader has
@@ -45,7 +81,7 @@ impl Partition {
             }
 
             // Coordinators answer only for committed records.
-            let inherited = state.inherited_end;
+            let inherited = state.handover.inherited_end;
             if committed >= inherited || is_internal(self.name.topic.as_str()) {
                 return true;
             }
@@ -83,7 +119,7 @@ impl Partition {
             .with(|state| {
                 if state.replica.check_leader(ended).is_ok() {
                     sometimes!("a leader was deposed by the answer to a heartbeat");
-                    state.deposed_in = Some(ended);
+                    state.handover.deposed_in = Some(ended);
                     let event = Event::Follow {
                         leader_epoch: ended,
                         leader: None,
@@ -97,15 +133,8 @@ impl Partition {
 
     /// Whether [`Partition::depose`] has ended `epoch`.
     pub(crate) fn was_deposed_in(&self, epoch: LeaderEpoch) -> bool {
-        self.state.with_now(|state| state.deposed_in == Some(epoch))
-    }
-
-    /// Locks the writer for a request to the leader, unless that leader is deposed first.
-    pub(super) async fn writer_of_leader(&self) -> Result<OwnedMutexGuard<Option<Log>>, ErrorCode> {
-        select! {
-            writer = self.writer.clone().lock_owned() => Ok(writer),
-            () = self.until_deposed() => Err(ErrorCode::NotLeaderOrFollower),
-        }
+        self.state
+            .with_now(|state| state.handover.deposed_in == Some(epoch))
     }
 
     /// Waits for `append`, unless this leader is deposed first. Then the append goes on in a task,
@@ -122,20 +151,20 @@ impl Partition {
 
         let rest = async move { drop(append.await) };
         self.runtime.spawn(Lane::Data, "deposed-append", rest);
-        Err(ErrorCode::NotLeaderOrFollower.into())
+        Err(Unavailable::RoleChanged.into())
     }
 
-    async fn until_deposed(&self) {
+    pub(super) async fn until_deposed(&self) {
         let is_deposed = || {
             self.state
-                .with_now(|state| state.deposed_in == Some(state.replica.leader_epoch()))
+                .with_now(|state| state.handover.deposed_in == Some(state.replica.leader_epoch()))
         };
         self.deposed.until(is_deposed).await;
     }
 }
 
 /// The end of the last batch in `records` whose producer may not have waited for followers.
-pub(crate) fn lone_end_in(mut records: &[u8]) -> Offset {
+pub(super) fn lone_end_in(mut records: &[u8]) -> Offset {
     let mut end = Offset::ZERO;
     while let Ok(header) = BatchHeader::parse(records) {
         if header.producer_id.get() < 0 {

@@ -155,12 +155,12 @@ impl FlushState {
 
 impl Partition {
     /// Submits unsynced records if they are due.
-    pub(crate) async fn sync_later(self: &Arc<Partition>, log: &mut Log) {
+    pub(super) async fn sync_later(self: &Arc<Partition>, log: &mut Log) {
         self.change_and_sync(log, |_, _| {}).await;
     }
 
     /// As [`Partition::sync_later`] after `change`, with one access to the state for both.
-    pub(crate) async fn change_and_sync<R>(
+    pub(super) async fn change_and_sync<R>(
         self: &Arc<Partition>,
         log: &mut Log,
         change: impl FnOnce(&mut State, &Log) -> R,
@@ -218,15 +218,13 @@ impl Partition {
                 return;
             };
 
-            let mut writer = partition.writer.lock().await;
+            let mut writer = partition.for_syncs().await;
             partition
                 .state
                 .with(|state| state.flush.timer_fired(at))
                 .await;
 
-            if let Some(log) = writer.as_mut()
-                && !partition.directory().has_failed()
-            {
+            if let Ok(log) = &mut writer {
                 partition.sync_later(log).await;
             }
         });
@@ -262,7 +260,7 @@ impl Partition {
         if is_due_again {
             let runtime = self.runtime.clone();
             runtime.spawn(Lane::Data, "sync-again", async move {
-                if let Some(log) = self.writer.lock().await.as_mut() {
+                if let Ok(log) = &mut self.for_syncs().await {
                     self.sync_later(log).await;
                 }
             });
@@ -270,7 +268,7 @@ impl Partition {
     }
 
     /// Syncs all records of `log`, also those that are not due, unless its directory fails.
-    pub(crate) async fn sync_everything(self: &Arc<Partition>, log: &mut Log) {
+    pub(super) async fn sync_everything(self: &Arc<Partition>, log: &mut Log) {
         self.until_synced().await;
         if !self.directory().has_failed()
             && let Some(unsynced) = log.take_unsynced()
@@ -282,7 +280,7 @@ impl Partition {
     }
 
     /// Waits until all submissions have ended.
-    pub(crate) async fn until_synced(&self) {
+    pub(super) async fn until_synced(&self) {
         self.synced
             .until(|| self.state.with_now(|state| state.flush.under_way == 0))
             .await;

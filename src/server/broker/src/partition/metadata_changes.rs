@@ -47,10 +47,10 @@ impl Partition {
         let has_task = self.pending_change.with(|pending| pending.has_task).await;
         if !has_task
             && self.tail_to_cut(&change.copy, &change.event).is_none()
-            && let Ok(mut writer) = self.writer.try_lock()
+            && let Some(mut writer) = self.for_new_role_now()
         {
             // a closed or deleted log needs no changes
-            if let Some(log) = writer.as_mut() {
+            if let Ok(log) = &mut writer {
                 self.apply(log, change).await;
             }
             return false;
@@ -79,7 +79,7 @@ impl Partition {
 
     async fn apply_pending(self: &Arc<Partition>) {
         loop {
-            let mut writer = self.writer.lock().await;
+            let mut writer = self.for_new_role().await;
             let newest = self
                 .pending_change
                 .with(|pending| {
@@ -91,7 +91,7 @@ impl Partition {
                 .await;
             let Some(newest) = newest else { break };
 
-            if let Some(log) = writer.as_mut() {
+            if let Ok(log) = &mut writer {
                 if let Some(from) = self.tail_to_cut(&newest.copy, &newest.event) {
                     self.cut_tail(log, from).await;
                 }

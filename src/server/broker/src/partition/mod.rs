@@ -3,18 +3,25 @@
 //!
 //! # Rules
 //!
-//! 1. **The log changes only while the writer is locked, and so does the leader.** No append is
+//! 1. **There is one way to the log** (`writer`). Its guard checks for every caller that the partition is
+//!    in service. Code outside this module has neither the writer nor the state.
+//! 2. **The log changes only while the writer is locked, and so does the leader.** No append is
 //!    therefore under way in an epoch that ends. The one exception is a leader whose disk hangs: it can
 //!    be deposed without the writer, and then acknowledges nothing more (`deposition`).
-//! 2. **Readers never wait for the writer.** They take the view in the state, which does not change.
-//!    Whoever changes the log shows the new view ([`State::show`]) before it unlocks the writer.
-//! 3. **The view and the core change under one lock of the state.** Otherwise a reader could find a high
+//! 3. **Readers never wait for the writer.** They take the view in the state, which does not change.
+//!    Whoever changes the log calls [`Partition::publish`] before it unlocks the writer.
+//! 4. **The view and the core change under one lock of the state.** Otherwise a reader could find a high
 //!    watermark beyond the end of its view.
-//! 4. **Every append of a client or a coordinator is admitted in one place** (`admission`).
-//! 5. **A closed log is gone.** Closing or removing it takes it out of the writer, so a task that still
+//! 5. **Every append of a client or a coordinator is admitted in one place** (`admission`), and every
+//!    refusal gets its answer in one (`refusal`).
+//! 6. **A closed log is gone.** Closing or removing it takes it out of the writer, so a task that still
 //!    holds the partition cannot write to a later log with the same name (`closing`).
-//! 6. **A broken invariant stops this partition alone.** Its log then saves nothing that it has
+//! 7. **A broken invariant stops this partition alone.** Its log then saves nothing that it has
 //!    derived, and the next start recovers it (`violations`).
+//!
+//! To follow a record, read `append`, `flush`, `leader`, `follower`, `acknowledgement` and `read`. The
+//! additions to Kafka keep their state in their own files: `copying`, `restoring`, `deposition`,
+//! `condition` and `tail`.
 //!
 //! # Locks
 //!
@@ -27,6 +34,7 @@ pub(crate) mod append;
 pub(crate) mod audit;
 mod awaited_markers;
 pub(crate) mod batch_chunks;
+pub(crate) mod cleaning;
 mod closing;
 pub(crate) mod condition;
 pub(crate) mod copying;
@@ -36,27 +44,36 @@ pub(crate) mod deposition;
 pub(crate) mod fetcher_link;
 mod first_sequence;
 pub(crate) mod flush;
+pub(crate) mod follower;
 pub(crate) mod follower_cache;
 pub(crate) mod holds;
+pub(crate) mod leader;
 pub(crate) mod metadata_changes;
+pub(crate) mod moving;
+pub(crate) mod next_step;
 mod place;
 pub(crate) mod producer_memory;
 pub(crate) mod read;
 mod read_errors;
+pub(crate) mod refusal;
 pub(crate) mod refused;
+mod repair;
 pub(crate) mod report_queue;
+mod restoring;
 mod scrubbing;
+mod set_aside;
 pub(crate) mod settings;
 mod tail;
 pub(crate) mod tiering;
 pub(crate) mod traffic;
 pub(crate) mod transactions;
+mod truncation;
 pub(crate) mod verifications;
 mod violations;
-
 mod waiting_produces;
+pub(crate) mod writer;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use milena_log::producers::Producers;
 use milena_log::{Log, LogView};
@@ -66,7 +83,7 @@ use milena_replica::{Action, ActiveBrokers, Alteration, Event, OpenedLog, Replic
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Runtime, Shared, Signal};
 use milena_types::{
-    DirectoryId, HighWatermark, LeaderEpoch, LogEndOffset, NodeId, Offset, PartitionEpoch,
+    DirectoryId, HighWatermark, LeaderEpoch, LogEndOffset, NodeId, PartitionEpoch,
     TopicIdPartition, TopicPartition,
 };
 
@@ -76,9 +93,11 @@ use crate::fetch::waiters::{Kind, Waiters};
 use crate::log_directories::log_directory::LogDirectory;
 use crate::replication_throttles::{Throttled, Throttles};
 use awaited_markers::AwaitedMarkers;
-use condition::{Completeness, Repair};
-use copying::CopyRules;
+use cleaning::Cleanings;
+use condition::Condition;
+use copying::CopyState;
 use counters::PartitionCounters;
+use deposition::Handover;
 use fetcher_link::FetcherLink;
 use flush::FlushState;
 use follower_cache::{CacheMemory, FollowerCache};
@@ -86,12 +105,14 @@ use holds::Holds;
 use metadata_changes::{MetadataChange, PendingChange};
 use place::Place;
 use producer_memory::{HeldProducers, ProducerMemory};
-use read_errors::ReadErrors;
 use report_queue::ReportQueue;
+use restoring::Restore;
 use settings::PartitionSettings;
+use tail::TailWatch;
 use traffic::Traffic;
 use verifications::Verifications;
 use waiting_produces::{Answers, WaitingProduces};
+use writer::{Change, Unavailable, WriterLock};
 
 /// One partition on this node. Its parts are locked separately.
 pub struct Partition {
@@ -100,9 +121,11 @@ pub struct Partition {
     /// Its name, which is also the name of its directory.
     pub name: TopicPartition,
     pub(crate) runtime: Runtime,
-    /// `None` once the log is closed.
-    pub(crate) writer: Arc<Mutex<Option<Log>>>,
-    pub(crate) state: Shared<State>,
+    writer: WriterLock,
+    state: Shared<State>,
+    /// Set when the core gives up its role after a violation. The guard of the writer asks this for
+    /// every append, so it takes no lock.
+    has_resigned: OnceLock<()>,
     /// The requests and fetch sessions that wait for a change.
     pub(crate) waiters: Waiters,
     /// The producers whose transactions are being verified.
@@ -118,13 +141,13 @@ pub struct Partition {
     /// Raised when a submission to the group commit has ended.
     pub(crate) synced: Signal,
     /// The log directory that holds the log.
-    pub(crate) place: Place,
+    place: Place,
     /// Locked while another task than the writer works on the files of the log: compaction, or a
     /// copy to another directory.
-    pub(crate) maintenance: Mutex<()>,
+    maintenance: Mutex<()>,
     /// Locked while records are read into the cache for followers. An append wakes all followers at
     /// once, and without it each would find the cache empty.
-    pub(crate) cache_fill: Mutex<()>,
+    cache_fill: Mutex<()>,
     /// Whether the log was created although this node should have had one already, so that it may
     /// lack committed records.
     pub(crate) is_recreated: bool,
@@ -151,77 +174,35 @@ pub(crate) struct PartitionServices {
 }
 
 /// The parts of a partition that can be used while its writer is locked.
-pub(crate) struct State {
-    pub(crate) replica: Replica,
+struct State {
+    replica: Replica,
     /// What the core has decided at the last event.
     actions: Vec<Action>,
     produces: WaitingProduces,
-    pub(crate) view: Arc<LogView>,
+    view: Arc<LogView>,
     held_producers: HeldProducers,
-    pub(crate) flush: FlushState,
-    /// Whether a task will look at the tail of the log.
-    is_tail_watched: bool,
-    /// The settings that this task will apply.
-    settings_after_tail: Option<Box<PartitionSettings>>,
+    flush: FlushState,
     /// The fetcher that fetches for this follower.
-    pub(crate) fetcher: FetcherLink,
-    pub(crate) follower_cache: FollowerCache,
+    fetcher: FetcherLink,
+    follower_cache: FollowerCache,
     /// Whether replication is throttled.
-    pub(crate) throttled: Throttled,
-    pub(crate) completeness: Completeness,
-    pub(crate) repair: Repair,
-    read_errors: ReadErrors,
-    /// The directory that this process reported last for this log. The report may still be under
-    /// way.
-    pub(crate) reported_directory: Option<DirectoryId>,
-    /// The dirty part of the log, from 0 to 1, when the cleaner measured it last.
-    pub(crate) dirty_ratio: f64,
-    /// Whether the cleaner has given the log up until the next start.
-    pub(crate) is_uncleanable: bool,
-    /// Whether the log is due, and its last cleaning lacked space or could not read it.
-    pub(crate) has_failed_cleaning: bool,
-    /// Whether the topic begins with records that are restored from an object store.
-    is_restored: bool,
-    /// Whether this replica has found, as the leader, that its empty log lacks none of them.
-    has_nothing_to_restore: bool,
-    /// It changes with the writer locked, and is set before the first leader.
-    copy: CopyRules,
-    /// For a copy: the log start offset of its source, as far as this replica has seen it.
-    source_start: Offset,
-    /// The last leader epoch that ended without the writer.
-    deposed_in: Option<LeaderEpoch>,
-    /// The end of the last append of a client that does not wait for the followers.
-    lone_end: Offset,
-    /// The same for what an earlier leader or process may have taken. Only an idempotent producer
-    /// surely has `acks=all`, and the opening of a log does not show even that.
-    pub(crate) inherited_end: Offset,
+    throttled: Throttled,
     /// The replicas outside the ISR that have all committed records (KIP-966).
-    pub(crate) elr: Vec<NodeId>,
+    elr: Vec<NodeId>,
     /// The first invariant that the core or the log has broken.
-    pub(crate) violation: Option<Violation>,
-    /// Whether the core has given up its role because of `violation`.
-    has_resigned: bool,
+    violation: Option<Violation>,
+
+    cleanings: Cleanings,
+    condition: Condition,
+    copy: CopyState,
+    handover: Handover,
+    restore: Restore,
+    tail: TailWatch,
 }
 
 impl State {
-    /// Whether some records are known to be corrupted, or reads of the log keep failing.
-    pub(crate) fn is_damaged(&self) -> bool {
-        self.view.is_damaged() || self.is_unreadable()
-    }
-
-    /// Notes that this node is about to report `directory`. Returns false if nothing must be
-    /// reported, because the log is being replaced.
-    pub(crate) fn report(&mut self, directory: DirectoryId) -> bool {
-        if self.repair == Repair::BeingReplaced {
-            return false;
-        }
-
-        self.reported_directory = Some(directory);
-        true
-    }
-
     /// Shows readers `log` as it is now.
-    pub(crate) fn show(&mut self, log: &Log) {
+    fn show(&mut self, log: &Log) {
         let start = self.view.log_start_offset;
         let (_, violation) = contain(|| {
             verify!(
@@ -235,7 +216,7 @@ impl State {
     }
 
     /// As [`State::show`], for a new log that replaced this one and can start at a lower offset.
-    pub(crate) fn show_replacement(&mut self, log: &Log) {
+    fn show_replacement(&mut self, log: &Log) {
         if self.violation.is_none() {
             self.violation = log.violation().cloned();
         }
@@ -248,12 +229,12 @@ impl State {
     }
 
     /// The view that readers see.
-    pub(crate) fn view(&self) -> Arc<LogView> {
+    fn view(&self) -> Arc<LogView> {
         self.view.clone()
     }
 
     /// The size of the ISR, if this replica leads.
-    pub(crate) fn isr_size(&self) -> Option<usize> {
+    fn isr_size(&self) -> Option<usize> {
         self.replica.leadership().map(|leads| leads.isr.len())
     }
 }
@@ -270,6 +251,14 @@ pub struct Standing {
     /// For a leader: the newest partition epoch that it knows, and the replicas that it waits for
     /// before it calls a record committed.
     pub leads: Option<(PartitionEpoch, Vec<NodeId>)>,
+}
+
+/// See [`Partition::figures`].
+pub(crate) struct Figures {
+    pub(crate) is_leader: bool,
+    pub(crate) follower_lag: i64,
+    pub(crate) is_damaged: bool,
+    pub(crate) cleanings: Cleanings,
 }
 
 impl Partition {
@@ -309,28 +298,17 @@ impl Partition {
                 &services.producer_memory,
                 log.producers().entries().len(),
             ),
-            is_tail_watched: false,
-            settings_after_tail: None,
             fetcher: FetcherLink::new(id),
             follower_cache: FollowerCache::default(),
             throttled: settings.throttled,
-            completeness: Completeness::Behind,
-            repair: Repair::Nothing,
-            reported_directory: None,
-            dirty_ratio: 0.0,
-            is_uncleanable: false,
-            has_failed_cleaning: false,
-            is_restored: settings.is_restored,
-            has_nothing_to_restore: false,
-            copy: CopyRules::NONE,
-            source_start: Offset::ZERO,
-            read_errors: ReadErrors::default(),
-            deposed_in: None,
-            lone_end: Offset::ZERO,
-            inherited_end: log.log_end_offset().offset(),
             elr: Vec::new(),
             violation: log.violation().cloned(),
-            has_resigned: false,
+            cleanings: Cleanings::default(),
+            condition: Condition::new(),
+            copy: CopyState::NONE,
+            handover: Handover::new(log.log_end_offset()),
+            restore: Restore::new(settings.is_restored),
+            tail: TailWatch::default(),
         };
 
         audit!(&id, PartitionStep::Opens(name.clone(), services.node_id));
@@ -343,8 +321,9 @@ impl Partition {
             id,
             name,
             runtime: runtime.clone(),
-            writer: Arc::new(Mutex::new(Some(log))),
+            writer: WriterLock::new(log),
             state: runtime.shared(state),
+            has_resigned: OnceLock::new(),
             waiters: Waiters::new(runtime),
             verifications: runtime.shared(Verifications::default()),
             awaited_markers: runtime.shared(AwaitedMarkers::default()),
@@ -364,8 +343,7 @@ impl Partition {
     /// Tells the core about a change of leadership, and applies its decisions.
     pub(crate) async fn change_leader(&self, event: Event) {
         // the writer is locked so that no append is under way in the epoch that ends
-        let mut writer = self.writer.lock().await;
-        if let Some(log) = writer.as_mut() {
+        if let Ok(log) = &mut self.for_new_role().await {
             self.apply_leader(log, event).await;
         }
     }
@@ -375,7 +353,7 @@ impl Partition {
     async fn apply(self: &Arc<Partition>, log: &mut Log, change: MetadataChange) {
         self.state
             .with(|state| {
-                state.copy = change.copy;
+                state.copy.rules = change.copy;
                 state.elr = change.elr;
             })
             .await;
@@ -410,7 +388,7 @@ impl Partition {
                 }
 
                 if is_sound {
-                    state.show(log);
+                    self.publish_in(state, log, Change::Rearranged);
                 }
             })
             .await;
@@ -439,12 +417,12 @@ impl Partition {
 
         self.state
             .with(|state| {
-                state.settings_after_tail = settings_after_tail;
+                state.tail.next_settings = settings_after_tail;
                 state
                     .flush
                     .change(settings.flush, state.view.log_end_offset);
                 state.throttled = settings.throttled;
-                state.is_restored = settings.is_restored;
+                state.restore.is_asked = settings.is_restored;
                 self.react(state, Event::ConfigChanged(settings.replica));
             })
             .await;
@@ -467,7 +445,7 @@ impl Partition {
     }
 
     /// Passes `event` to the core, and wakes the requests that may be complete now.
-    pub(crate) fn react(&self, state: &mut State, event: Event) {
+    fn react(&self, state: &mut State, event: Event) {
         self.react_without_answering(state, event).send();
     }
 
@@ -477,8 +455,7 @@ impl Partition {
         tracing::trace!(partition = %self.name, ?event, "replica");
         milena_probe::tell!(self, &event);
         if let Event::Truncated { log_end } = &event {
-            state.lone_end = state.lone_end.min(log_end.offset());
-            state.inherited_end = state.inherited_end.min(log_end.offset());
+            state.handover.truncated(*log_end);
         }
 
         let is_append = matches!(event, Event::Appended { .. });
@@ -577,20 +554,30 @@ impl Partition {
         self.directory().id()
     }
 
-    /// Whether this replica leads and a follower cannot continue, because the records that it needs
-    /// are damaged here.
-    pub fn keeps_followers_back(&self) -> bool {
-        self.state
-            .with_now(|state| state.repair == Repair::BlocksFollowers)
+    /// Whether this replica leads, and there is no other one.
+    pub(crate) fn is_only_replica(&self) -> bool {
+        self.state.with_now(|state| {
+            let leadership = state.replica.leadership();
+            leadership.is_some_and(|leadership| leadership.replicas.len() == 1)
+        })
+    }
+
+    /// What the metrics say about this replica, beside its log.
+    pub(crate) fn figures(&self) -> Figures {
+        self.state.with_now(|state| Figures {
+            is_leader: state.replica.is_leader(),
+            follower_lag: state.replica.follower_lag(),
+            is_damaged: state.is_damaged(),
+            cleanings: state.cleanings,
+        })
     }
 
     /// Adds the high watermark to the directory's next checkpoint.
     pub(crate) async fn note_high_watermark(&self) {
-        // nothing is noted of a log that is closed or deleted
-        let writer = self.writer.lock().await;
-        if writer.is_none() {
+        // Nothing is noted of a log that is closed or deleted.
+        let Ok(_writer) = self.for_upkeep().await else {
             return;
-        }
+        };
 
         let high_watermark = self
             .state
@@ -601,45 +588,43 @@ impl Partition {
             .set(&self.name.to_string(), high_watermark.offset());
     }
 
-    /// Calls `read` with the state of the partition's producers; `None` once the log is closed.
-    pub(crate) async fn producers<R>(&self, read: impl FnOnce(&Producers) -> R) -> Option<R> {
-        let writer = self.writer.lock().await;
-        writer.as_ref().map(|log| read(log.producers()))
+    /// Calls `read` with the state of the partition's producers.
+    pub(crate) async fn producers<R>(
+        &self,
+        read: impl FnOnce(&Producers) -> R,
+    ) -> Result<R, Unavailable> {
+        let log = self.for_upkeep().await?;
+        Ok(read(log.producers()))
     }
 
     /// Saves the state of the log if that is due, so that a start after a crash reads less.
     pub(crate) async fn save_resume_point(&self) {
-        if let Some(log) = self.writer.lock().await.as_mut() {
+        if let Ok(log) = &mut self.for_upkeep().await {
             self.save_resume_point_of(log).await;
         }
     }
 
-    async fn save_resume_point_of(&self, log: &mut Log) {
-        if self.is_out_of_service() || log.fenced().is_some() {
-            return;
-        }
-
+    /// Returns whether the disk still works.
+    async fn save_resume_point_of(&self, log: &mut Log) -> bool {
         let high_watermark = self
             .state
             .with(|state| state.replica.high_watermark())
             .await;
         log.replicated_up_to(high_watermark.offset());
         log.save_resume_point().await;
-        if let Some(cause) = log.fenced() {
-            self.directory().fail(&format!("{}: {cause}", self.name));
-        }
+        self.check_disk(log).is_ok()
     }
 
     /// Removes the state of producers that have been inactive for too long.
     pub(crate) async fn expire_producers(&self) {
-        if let Some(log) = self.writer.lock().await.as_mut() {
-            log.expire_producers(self.runtime.clock.wall());
-            self.save_resume_point_of(log).await;
+        let Ok(log) = &mut self.for_upkeep().await else {
+            return;
+        };
 
+        log.expire_producers(self.runtime.clock.wall());
+        if log.violation().is_some() || self.save_resume_point_of(log).await {
             // The view has the number of producers, and no append may follow that renews it.
-            if !self.directory().has_failed() && log.fenced().is_none() {
-                self.show(log).await;
-            }
+            self.publish(log, Change::Rearranged).await;
         }
     }
 }

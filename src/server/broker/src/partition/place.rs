@@ -24,7 +24,7 @@ impl Place {
         &self.last().directory
     }
 
-    pub(crate) fn move_to(&self, directory: &LogDirectory) {
+    pub(super) fn move_to(&self, directory: &LogDirectory) {
         let added = self.last().next.set(Box::new(Place::new(directory)));
         always!(added.is_ok(), "only the holder of the writer moves a log");
     }

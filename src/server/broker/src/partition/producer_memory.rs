@@ -10,9 +10,9 @@ use milena_metrics::{Metric, Report};
 use milena_rpc::Request;
 use milena_runtime::{Clock, Runtime, Shared};
 use milena_security::quota::{FirstBatch, ProducerBudget, ProducerOwner};
-use milena_types::{ErrorCode, TopicIdPartition};
+use milena_types::TopicIdPartition;
 
-use crate::partition::refused::Refused;
+use crate::partition::refusal::Refusal;
 
 const CREATED: Metric = Metric::gauge(
     "milena_producer_state_client_entries",
@@ -22,10 +22,6 @@ const REFUSED: Metric = Metric::counter(
     "milena_producer_state_refused_total",
     "Batches of new producers that were refused because of milena.producer.state.max.entries.",
 );
-
-const TOO_MANY: &str = "This user has created too many producers, and the broker has reached \
-                        milena.producer.state.max.entries, so new ones must wait. Use one producer \
-                        for many records.";
 
 /// The producer state of a broker.
 pub(crate) struct ProducerMemory {
@@ -52,7 +48,7 @@ impl ProducerMemory {
         batches: &[Batch],
         request: &Request,
         clock: &dyn Clock,
-    ) -> Result<Option<ProducerOwner>, Refused> {
+    ) -> Result<Option<ProducerOwner>, Refusal> {
         let is_new = |batch: &&Batch| {
             let id = batch.header.producer_id;
             id.is_idempotent() && log.producers().get(id).is_none()
@@ -83,10 +79,8 @@ impl ProducerMemory {
             return Ok(Some(owner));
         }
 
-        // Every client retries this error, and knows that nothing was appended. Kafka uses it in
-        // the same way while it cannot verify a transaction.
         self.refused.fetch_add(1, Ordering::Relaxed);
-        Err(Refused::because(ErrorCode::NotEnoughReplicas, TOO_MANY))
+        Err(Refusal::TooManyProducers)
     }
 
     /// Changes the size of the budget.

@@ -44,18 +44,11 @@ impl Partition {
     /// What a request can read that names `current` as the leader epoch (-1: none). Fails unless
     /// this broker leads.
     pub async fn readable(&self, current: LeaderEpoch) -> Result<Readable, ErrorCode> {
-        if self.directory().has_failed() {
-            return Err(ErrorCode::KafkaStorageError);
-        }
-
-        self.state
-            .with(|state| {
-                self.in_service(state, |state| {
-                    state.replica.check_leader(current)?;
-                    Ok(self.committed(state))
-                })
-            })
-            .await
+        self.as_reader(|state| {
+            state.replica.check_leader(current)?;
+            Ok(self.committed(state))
+        })
+        .await
     }
 
     /// As [`Partition::readable`], for consumers that can read from followers too (KIP-392).
@@ -63,29 +56,27 @@ impl Partition {
         &self,
         current: LeaderEpoch,
     ) -> Result<Readable, ErrorCode> {
-        if self.directory().has_failed() {
-            return Err(ErrorCode::KafkaStorageError);
-        }
-
-        self.state
-            .with(|state| {
-                self.in_service(state, |state| {
-                    state.may_read(current)?;
-                    Ok(self.committed(state))
-                })
-            })
-            .await
+        self.as_reader(|state| {
+            state.may_read(current)?;
+            Ok(self.committed(state))
+        })
+        .await
     }
 
     /// What is committed as far as this replica knows, whether it leads or not. For work on the
     /// replica's own log.
     pub(crate) async fn committed_here(&self) -> Result<Readable, ErrorCode> {
-        if self.directory().has_failed() {
-            return Err(ErrorCode::KafkaStorageError);
-        }
-        self.state
-            .with(|state| self.in_service(state, |state| Ok(self.committed(state))))
-            .await
+        self.as_reader(|state| Ok(self.committed(state))).await
+    }
+
+    /// The whole log, also what is not committed. It is not for clients.
+    pub(crate) async fn view(&self) -> Arc<LogView> {
+        self.state.with(|state| state.view()).await
+    }
+
+    /// As [`Partition::view`], for callers that cannot await.
+    pub(crate) fn view_now(&self) -> Arc<LogView> {
+        self.state.with_now(|state| state.view())
     }
 
     fn committed(&self, state: &State) -> Readable {

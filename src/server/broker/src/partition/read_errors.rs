@@ -3,12 +3,7 @@
 
 use std::time::Duration;
 
-use milena_probe::{audit, sometimes};
-use milena_runtime::{io, is_out_of_descriptors};
 use milena_types::Instant;
-
-use crate::bad_news::BadNews;
-use crate::partition::{Partition, State};
 
 /// Errors last once there were so many of them, over so much time.
 const LASTING_COUNT: u32 = 3;
@@ -17,22 +12,32 @@ const LASTING_TIME: Duration = Duration::from_secs(5);
 /// nothing: it may come from the page cache, or from a sound part of the disk.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(120);
 
+/// For so long after an error, the reads of such a log count as still failing.
+const FAILING_FOR: Duration = Duration::from_secs(30);
+
 /// The recent errors of one log.
-#[derive(Default)]
-pub(crate) struct ReadErrors {
+#[derive(Clone, Copy, Default)]
+pub(super) struct ReadErrors {
     count: u32,
     first: Instant,
     last: Instant,
 }
 
 impl ReadErrors {
-    fn have_lasted(&self) -> bool {
+    /// Whether they have lasted, and still come.
+    pub(super) fn go_on(&self, now: Instant) -> bool {
+        self.have_lasted() && now.since(self.last) < FAILING_FOR
+    }
+
+    /// Whether reads keep failing. This stays true until the log is replaced or moved.
+    pub(super) fn have_lasted(&self) -> bool {
         self.count >= LASTING_COUNT && self.last.since(self.first) >= LASTING_TIME
     }
 
     /// Returns whether this is the error with which they have lasted.
-    fn add(&mut self, now: Instant) -> bool {
+    pub(super) fn add(&mut self, now: Instant) -> bool {
         if self.have_lasted() {
+            self.last = now;
             return false;
         }
 
@@ -43,48 +48,6 @@ impl ReadErrors {
         self.count = self.count.saturating_add(1);
         self.last = now;
         self.have_lasted()
-    }
-}
-
-impl State {
-    /// Whether reads of the log keep failing. This stays true until the log is replaced or moved.
-    pub(crate) fn is_unreadable(&self) -> bool {
-        self.read_errors.have_lasted()
-    }
-
-    /// The log has moved to another disk.
-    pub(crate) fn forget_read_errors(&mut self) {
-        self.read_errors = ReadErrors::default();
-    }
-}
-
-impl Partition {
-    /// Notes that the disk has answered a read of the log with `error`.
-    pub(crate) fn note_read_error(&self, error: &io::Error) {
-        // A segment may have been deleted or cleaned meanwhile. That says nothing about the disk,
-        // and neither does a lack of descriptors.
-        let is_gone = matches!(
-            error.kind(),
-            io::ErrorKind::NotFound | io::ErrorKind::StaleNetworkFileHandle
-        );
-        if is_gone || is_out_of_descriptors(error) {
-            return;
-        }
-
-        let now = self.runtime.clock.now();
-        if self.state.with_now(|state| state.read_errors.add(now)) {
-            sometimes!("the read errors of a log lasted");
-            tracing::error!(
-                partition = %self.name,
-                %error,
-                "reads of the log keep failing; it is fetched again if enough other replicas are in sync"
-            );
-            audit!(
-                &BadNews::UnreadableLog(self.name.clone()),
-                error.to_string()
-            );
-            self.services.directory_reports.add(self.id, ());
-        }
     }
 }
 

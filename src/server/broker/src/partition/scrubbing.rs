@@ -8,21 +8,33 @@ use milena_probe::sometimes;
 use milena_types::Offset;
 
 use crate::partition::Partition;
+use crate::partition::writer::Change;
 
 impl Partition {
+    /// The base offsets of the segments that can be scrubbed.
+    pub(crate) async fn segments_to_scrub(&self) -> Vec<Offset> {
+        match self.for_upkeep().await {
+            Ok(log) => log.segments_to_scrub().collect(),
+            Err(_) => Vec::new(),
+        }
+    }
+
     /// Reads the segment at `base`. Returns whether its records or indexes are damaged.
     pub(crate) async fn scrub(&self, base: Offset, context: &TaskContext<'_>) -> bool {
-        if self.directory().has_failed() {
-            return false;
-        }
-
-        let writer = self.writer.lock().await;
-        let Some(scrub) = writer.as_ref().and_then(|log| log.begin_scrub(base)) else {
+        let begun = self.for_upkeep().await.map(|log| log.begin_scrub(base));
+        let Ok(Some(scrub)) = begun else {
             return false;
         };
-        drop(writer);
 
-        let scrubbed = match scrub.run(context).await {
+        let directory = self.directory_id();
+        let ran = scrub.run(context).await;
+        sometimes!("a log ended while it was scrubbed", self.is_closed());
+        sometimes!(
+            "a log moved while it was scrubbed",
+            self.directory_id() != directory
+        );
+
+        let scrubbed = match ran {
             Ok(Some(scrubbed)) => scrubbed,
             Ok(None) => return false,
             // As for a fetch, a failed read does not take the log directory out of service.
@@ -36,8 +48,7 @@ impl Partition {
             return false;
         }
 
-        let mut writer = self.writer.lock().await;
-        if let Some(log) = writer.as_mut() {
+        if let Ok(log) = &mut self.for_upkeep().await {
             match log.repair_indexes(&scrubbed).await {
                 Ok(()) => {}
                 Err(LogError::Io { error, .. }) if is_no_space(&error) => {
@@ -48,7 +59,7 @@ impl Partition {
 
             let found = log.apply_scrub(scrubbed);
             sometimes!("scrubbing found damage before any reader", found > 0);
-            self.state.with(|state| state.show(log)).await;
+            self.publish(log, Change::Rearranged).await;
         }
         true
     }
@@ -56,10 +67,7 @@ impl Partition {
     /// A reader has got a damaged batch at or after `offset`. This finds it at full speed, because the
     /// reader cannot go on and the next round of the scrubber may be a week away.
     pub(crate) async fn find_damage_from(&self, offset: Offset) {
-        let bases: Vec<Offset> = match self.writer.lock().await.as_ref() {
-            Some(log) => log.segments_to_scrub().collect(),
-            None => return,
-        };
+        let bases = self.segments_to_scrub().await;
         let first = bases
             .partition_point(|base| *base <= offset)
             .saturating_sub(1);

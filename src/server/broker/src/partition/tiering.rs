@@ -1,25 +1,45 @@
-//! The changes that tiered storage makes to the log of a partition. Errors are sentences for the
-//! operator.
+//! The changes that tiered storage makes to the log of a partition.
 
 use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use milena_batch::EndMarker;
 use milena_log::epochs::LeaderEpochs;
-use milena_log::producers::NewMarker;
-use milena_log::{LocalRetention, Log, LogError, LogView, OFFSET_MAX};
+use milena_log::{LocalRetention, LogError, LogView};
 use milena_probe::{audit, sometimes};
-use milena_replica::{Acks, Event};
 use milena_tiering::{Catalogue, History};
-use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, Offset};
+use milena_types::{ErrorCode, LeaderEpoch, Offset};
 
 use crate::partition::Partition;
-use crate::partition::append::Origin;
 use crate::partition::audit::PartitionStep;
-use crate::partition::transactions::marker_batch;
+use crate::partition::writer::{Change, Unavailable};
 
-const CLOSED: &str = "its log is closed";
+/// Why a log was not changed.
+#[derive(Debug, thiserror::Error)]
+pub enum NotChanged {
+    /// The partition is out of service.
+    #[error(transparent)]
+    Unavailable(#[from] Unavailable),
+    /// The replica does not lead in that epoch, or has refused an append.
+    #[error("{}", .0.name())]
+    Refused(ErrorCode),
+    /// The log or its disk has failed.
+    #[error(transparent)]
+    Log(#[from] LogError),
+    /// A restore has found records.
+    #[error("its log is not empty")]
+    NotEmpty,
+    /// A restore ends above the highest offset.
+    #[error("no log can continue at offset {0}")]
+    OffsetTooHigh(Offset),
+}
+
+/// The rounds of tiered storage only show their errors to the operator.
+impl From<NotChanged> for String {
+    fn from(error: NotChanged) -> String {
+        error.to_string()
+    }
+}
 
 /// The offsets and leader epochs of a log.
 pub(crate) fn history_of(view: &LogView) -> History {
@@ -37,8 +57,9 @@ impl Partition {
         self: &Arc<Partition>,
         retention_of: impl FnOnce(&LogView) -> LocalRetention,
     ) {
-        let mut writer = self.writer.lock().await;
-        let Some(log) = writer.as_mut() else { return };
+        let Ok(log) = &mut self.for_upkeep().await else {
+            return;
+        };
         let Ok(committed) = self.committed_here().await else {
             return;
         };
@@ -51,7 +72,7 @@ impl Partition {
             Ok(done) if done.plan.delete > 0 || done.plan.roll_active => {
                 sometimes!("tier: local segments were deleted", done.plan.delete > 0);
                 sometimes!("tier: an idle segment was rolled", done.plan.roll_active);
-                self.show(log).await;
+                self.publish(log, Change::Rearranged).await;
                 self.sync_later(log).await;
             }
             Ok(_) => {}
@@ -67,13 +88,14 @@ impl Partition {
             |view: &LogView| catalogue.recovered_epochs(&history_of(view), view.local_start());
 
         // appends do not wait for the usual case
-        let view = self.state.with(|state| state.view()).await;
+        let view = self.view().await;
         if recovered(&view).is_none() {
             return;
         }
 
-        let mut writer = self.writer.lock().await;
-        let Some(log) = writer.as_mut() else { return };
+        let Ok(log) = &mut self.for_upkeep().await else {
+            return;
+        };
         let Some(entries) = recovered(&log.view()) else {
             return;
         };
@@ -83,7 +105,7 @@ impl Partition {
             epochs.assign(epoch, start);
         }
         log.set_remote_epochs(epochs);
-        self.show(log).await;
+        self.publish(log, Change::Rearranged).await;
         tracing::warn!(
             partition = %self.name,
             "the leader epochs of remote records were missing, and were taken from their metadata"
@@ -92,14 +114,12 @@ impl Partition {
 
     /// Whether the local segments with `offsets` are as old as the view says. Otherwise their time
     /// index was wrong, and the caller must decide again with the new view.
-    pub(crate) async fn confirm_ages(&self, offsets: Range<Offset>) -> Result<bool, String> {
-        let mut writer = self.writer.lock().await;
-        let log = writer.as_mut().ok_or(CLOSED)?;
+    pub(crate) async fn confirm_ages(&self, offsets: Range<Offset>) -> Result<bool, NotChanged> {
+        let log = &mut *self.for_upkeep().await?;
 
-        let corrected = log.correct_ages(offsets).await;
-        let was_wrong = corrected.map_err(|error| error.to_string())?;
+        let was_wrong = log.correct_ages(offsets).await?;
         if was_wrong {
-            self.show(log).await;
+            self.publish(log, Change::Rearranged).await;
         }
         Ok(!was_wrong)
     }
@@ -109,23 +129,28 @@ impl Partition {
         &self,
         epoch: LeaderEpoch,
         local_start: Offset,
-    ) -> Result<(), String> {
+    ) -> Result<(), NotChanged> {
         audit!(&self.id, PartitionStep::Deletes(local_start));
         self.raise_start_in_epoch(epoch, local_start).await
     }
 
     /// Raises the log start offset to `to`, if this broker still leads in `epoch`.
-    pub async fn raise_start_in_epoch(&self, epoch: LeaderEpoch, to: Offset) -> Result<(), String> {
-        let mut writer = self.writer.lock().await;
-        let log = writer.as_mut().ok_or(CLOSED)?;
-        let high_watermark = self.committed_in_epoch(epoch).map_err(name_of)?;
+    pub async fn raise_start_in_epoch(
+        &self,
+        epoch: LeaderEpoch,
+        to: Offset,
+    ) -> Result<(), NotChanged> {
+        let log = &mut *self.for_upkeep().await?;
+        let high_watermark = self
+            .committed_in_epoch(epoch)
+            .map_err(NotChanged::Refused)?;
         if to <= log.log_start_offset().offset() {
             return Ok(());
         }
 
         let raised = log.raise_start(to, high_watermark.offset()).await;
-        raised.map_err(|error| self.change_failed(&error))?;
-        self.show(log).await;
+        raised.map_err(|error| self.change_failed(error))?;
+        self.publish(log, Change::Rearranged).await;
 
         // waiting followers learn the new log start
         self.waiters.wake_all();
@@ -137,127 +162,17 @@ impl Partition {
         &self,
         epoch: LeaderEpoch,
         offset: Offset,
-    ) -> Result<(Arc<LogView>, Bytes), String> {
-        let mut writer = self.writer.lock().await;
-        let log = writer.as_mut().ok_or(CLOSED)?;
-        self.committed_in_epoch(epoch).map_err(name_of)?;
+    ) -> Result<(Arc<LogView>, Bytes), NotChanged> {
+        let log = &mut *self.for_upkeep().await?;
+        self.committed_in_epoch(epoch)
+            .map_err(NotChanged::Refused)?;
 
-        let snapshot = log.snapshot_at(offset).await;
-        Ok((log.view(), snapshot.map_err(|error| error.to_string())?))
+        let snapshot = log.snapshot_at(offset).await?;
+        Ok((log.view(), snapshot))
     }
 
-    /// Whether the topic is restored, and this replica may not have the result yet.
-    pub(crate) async fn awaits_restore(&self) -> bool {
-        self.state.with(|state| state.awaits_restore()).await
+    pub(super) fn change_failed(&self, error: LogError) -> NotChanged {
+        self.deletion_failed(&error);
+        NotChanged::Log(error)
     }
-
-    /// Fails with a retriable error while the partition awaits its restore.
-    pub(crate) fn check_restored(&self) -> Result<(), ErrorCode> {
-        self.state.with_now(|state| state.check_restored())
-    }
-
-    /// Notes that the log is rightly empty: there is nothing to restore, or it has expired since.
-    pub(crate) async fn restore_nothing(&self) {
-        self.state
-            .with(|state| state.has_nothing_to_restore = true)
-            .await;
-    }
-
-    /// Starts the empty log of the leader in `epoch` after the restored `offsets`.
-    pub(crate) async fn restore(
-        self: &Arc<Partition>,
-        epoch: LeaderEpoch,
-        offsets: Range<Offset>,
-        epochs: LeaderEpochs,
-        snapshot: Bytes,
-    ) -> Result<(), String> {
-        let mut writer = self.writer.lock().await;
-        let log = writer.as_mut().ok_or(CLOSED)?;
-        self.committed_in_epoch(epoch).map_err(name_of)?;
-        let end = log.log_end_offset().offset();
-        if end > log.log_start_offset().offset() || end >= offsets.end {
-            return Err("its log is not empty".to_owned());
-        }
-        if offsets.end > OFFSET_MAX {
-            return Err(format!("no log can continue at offset {}", offsets.end));
-        }
-
-        self.until_synced().await;
-        let at = offsets.end;
-        let now = self.runtime.clock.wall();
-        let restarted = log.restart_from_tier(at, offsets.start, epochs, snapshot, now);
-        restarted
-            .await
-            .map_err(|error| self.change_failed(&error))?;
-        log.assign_epoch(epoch);
-
-        self.state
-            .with(|state| {
-                state.flush.truncated(LogEndOffset(at));
-                state.show(log);
-                self.react(state, Event::Restored { at });
-            })
-            .await;
-        self.abort_restored(log, epoch, at).await
-    }
-
-    /// Does the last step of a restore up to `end`, in case a crash came before it.
-    pub(crate) async fn finish_restore(
-        self: &Arc<Partition>,
-        epoch: LeaderEpoch,
-        end: Offset,
-    ) -> Result<(), String> {
-        let mut writer = self.writer.lock().await;
-        let log = writer.as_mut().ok_or(CLOSED)?;
-        self.abort_restored(log, epoch, end).await
-    }
-
-    /// Aborts the open transactions that began below `end`. The store does not have their markers,
-    /// and no coordinator of this cluster knows them.
-    async fn abort_restored(
-        self: &Arc<Partition>,
-        log: &mut Log,
-        epoch: LeaderEpoch,
-        end: Offset,
-    ) -> Result<(), String> {
-        let now = self.runtime.clock.wall();
-        let mut markers = Vec::new();
-        for (producer_id, producer) in log.producers().entries() {
-            if producer
-                .transaction_start()
-                .is_some_and(|start| start < end)
-            {
-                markers.push(NewMarker {
-                    producer_id,
-                    epoch: producer.epoch(),
-                    marker: EndMarker {
-                        committed: false,
-                        coordinator_epoch: producer.coordinator_epoch().max(0),
-                    },
-                    raises_epoch: false,
-                });
-            }
-        }
-
-        for marker in markers {
-            tracing::warn!(
-                partition = %self.name,
-                producer = %marker.producer_id,
-                "the store lacks the end of a restored transaction, so it is aborted"
-            );
-            let batches = vec![marker_batch(&marker, now)];
-            let appended = self.append_to(log, batches, Acks::Leader, Origin::Coordinator, epoch);
-            appended.await.map_err(|refused| name_of(refused.code))?;
-        }
-        Ok(())
-    }
-
-    fn change_failed(&self, error: &LogError) -> String {
-        self.deletion_failed(error);
-        error.to_string()
-    }
-}
-
-fn name_of(code: ErrorCode) -> String {
-    code.name().to_owned()
 }

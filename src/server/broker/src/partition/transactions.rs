@@ -12,11 +12,9 @@ use milena_types::{ErrorCode, LeaderEpoch, Offset, Sequence, Timestamp};
 
 use crate::partition::Partition;
 use crate::partition::append::Origin;
+use crate::partition::refusal::Refusal;
 use crate::partition::refused::Refused;
 use crate::partition::verifications::{TransactionalBatch, Verification};
-
-/// Kafka's message for a batch without an open or verified transaction.
-const NOT_IN_TRANSACTION: &str = "Record was not part of an ongoing transaction";
 
 /// What happened to a marker for a partition of `__consumer_offsets`.
 pub(crate) enum OffsetsMarker<R> {
@@ -48,8 +46,7 @@ impl Partition {
         batch: &TransactionalBatch,
         begins_at_zero: bool,
     ) -> Result<Option<Verification>, ErrorCode> {
-        let writer = self.writer_of_leader().await?;
-        let log = writer.as_ref().ok_or(ErrorCode::NotLeaderOrFollower)?;
+        let log = &self.as_leader().await?;
         let leader_epoch = self
             .state
             .with(|state| state.replica.check_append(Acks::None))
@@ -79,21 +76,20 @@ impl Partition {
     }
 
     /// Checks that the transactions of a client's batches are open, or verified.
-    pub(crate) fn check_transactions(
+    pub(super) fn check_transactions(
         &self,
         log: &Log,
         batches: &[Batch],
         verification: Option<&Verification>,
         leader_epoch: LeaderEpoch,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), Refusal> {
         for batch in batches {
             if let Some(batch) = TransactionalBatch::of(&batch.header) {
                 if is_open(log, &batch) {
                     continue;
                 }
                 if is_fenced(log, &batch) {
-                    // producers recover from this error, but not from INVALID_TXN_STATE
-                    return Err(ErrorCode::InvalidProducerEpoch.into());
+                    return Err(Refusal::FencedProducer);
                 }
 
                 let verdict = self
@@ -101,16 +97,13 @@ impl Partition {
                     .with_now(|all| all.check(verification, &batch, leader_epoch));
                 if verdict == Err(ErrorCode::InvalidTxnState) {
                     sometimes!("a batch came after the end of its transaction");
-                    return Err(Refused::because(
-                        ErrorCode::InvalidTxnState,
-                        NOT_IN_TRANSACTION,
-                    ));
+                    return Err(Refusal::NotInTransaction);
                 }
-                verdict?;
+                verdict.map_err(Refusal::Unverified)?;
             }
 
             if self.overtakes(log, &batch.header, leader_epoch) {
-                return Err(ErrorCode::OutOfOrderSequenceNumber.into());
+                return Err(Refusal::Overtakes);
             }
         }
 
@@ -157,8 +150,7 @@ impl Partition {
         &self,
         batch: &TransactionalBatch,
     ) -> Result<(Verification, bool), ErrorCode> {
-        let writer = self.writer_of_leader().await?;
-        let log = writer.as_ref().ok_or(ErrorCode::NotLeaderOrFollower)?;
+        let log = &self.as_leader().await?;
         let leader_epoch = self
             .state
             .with(|state| state.replica.check_append(Acks::None))
@@ -196,8 +188,7 @@ impl Partition {
         new: &NewMarker,
         send: impl FnOnce() -> R,
     ) -> Result<OffsetsMarker<R>, Refused> {
-        let writer = self.writer_of_leader().await?;
-        let log = writer.as_ref().ok_or(ErrorCode::NotLeaderOrFollower)?;
+        let log = &self.as_leader().await?;
         let leader_epoch = self
             .state
             .with(|state| state.replica.check_append(Acks::All))
@@ -222,13 +213,10 @@ impl Partition {
         self: &Arc<Partition>,
         new: &NewMarker,
     ) -> Result<AckWait, Refused> {
-        let mut writer = self.writer_of_leader().await?;
+        let mut writer = self.as_leader().await?;
         let partition = self.clone();
         let new = *new;
-        let append = Box::pin(async move {
-            let log = writer.as_mut().ok_or(ErrorCode::NotLeaderOrFollower)?;
-            partition.append_marker_to(log, &new).await
-        });
+        let append = Box::pin(async move { partition.append_marker_to(&mut writer, &new).await });
         self.unless_deposed(append).await
     }
 
@@ -244,7 +232,7 @@ impl Partition {
 
         // A copy has refused the batches of this transaction, and a marker would end the source's
         // transaction with the same producer id. The coordinator would repeat a refused one for ever.
-        if self.state.with(|state| state.check_gate().is_err()).await {
+        if self.check_gate().await.is_err() {
             self.verifications.with(|all| all.end_by_marker(new)).await;
             return Ok(AckWait {
                 acks: Acks::All,

@@ -24,6 +24,17 @@ impl Partition {
         self.directory().has_failed() || self.is_stopped()
     }
 
+    /// Runs `step` for a reader, if neither the log directory has failed nor the partition is stopped.
+    pub(super) async fn as_reader<T>(
+        &self,
+        step: impl FnOnce(&mut State) -> Result<T, ErrorCode>,
+    ) -> Result<T, ErrorCode> {
+        if self.directory().has_failed() {
+            return Err(ErrorCode::KafkaStorageError);
+        }
+        self.state.with(|state| self.in_service(state, step)).await
+    }
+
     /// Runs `step` if the partition is in service. A violation in `step` stops the partition.
     pub(super) fn in_service<T>(
         &self,
@@ -43,16 +54,19 @@ impl Partition {
 
     /// Ends the role of the replica after a violation, and returns the answers to waiting produces.
     pub(super) fn stop_if_violated(&self, state: &mut State) -> Answers {
-        let Some(violation) = state.violation.as_ref().filter(|_| !state.has_resigned) else {
+        let Some(violation) = &state.violation else {
             return Answers::default();
         };
+        if self.has_resigned.set(()).is_err() {
+            return Answers::default();
+        }
+
         tracing::error!(
             partition = %self.name,
             reason = %violation,
             "partition out of service until the broker starts again; its log is kept"
         );
         audit!(&self.id, violation.clone());
-        state.has_resigned = true;
         self.services.directory_reports.add(self.id, ());
 
         let event = Event::Follow {

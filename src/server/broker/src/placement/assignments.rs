@@ -93,9 +93,7 @@ impl DirectoryReports {
         // The controller has chosen this replica although it knew of the loss, because all logs are
         // gone or an operator has asked. Stepping back would leave the partition without a leader.
         if in_metadata == directory::EMPTIED && self.leads(registered, snapshot) {
-            partition
-                .state
-                .with_now(|state| state.completeness.was_elected());
+            partition.note_elected();
         }
 
         let node = self.registration.node_id;
@@ -108,7 +106,7 @@ impl DirectoryReports {
         };
 
         // An earlier report may still arrive, and must not be the last one.
-        let last_report = partition.state.with_now(|state| state.reported_directory);
+        let last_report = partition.condition().reported_directory;
         let differs_from_last_report = last_report.is_some_and(|reported| reported != current);
         (current != in_metadata || differs_from_last_report).then_some(current)
     }
@@ -137,9 +135,7 @@ impl DirectoryReports {
             return false;
         }
 
-        partition
-            .state
-            .with_now(|state| state.completeness == Completeness::LogLost)
+        partition.condition().completeness == Completeness::LogLost
     }
 
     /// Whether this process leads, and not only an earlier one.
@@ -225,10 +221,7 @@ impl DirectoryReports {
         // A replaced log is reported as serving only after it has caught up.
         let is_catching_up = partition.is_recreated
             && registered.leader != Some(node)
-            && partition
-                .state
-                .with(|state| state.completeness.is_behind())
-                .await;
+            && partition.condition().completeness.is_behind();
         let would_serve_early = was_not_serving && is_catching_up;
 
         !would_lead_empty && !would_serve_early
@@ -256,10 +249,7 @@ impl DirectoryReports {
             return false;
         }
 
-        let log_end = partition
-            .state
-            .with(|state| state.view().log_end_offset.offset())
-            .await;
+        let log_end = partition.view().await.log_end_offset.offset();
         log_end == Offset::ZERO
     }
 
@@ -318,7 +308,7 @@ impl DirectoryReports {
         for (id, directory) in assigned {
             let is_being_replaced = match snapshot.hosted.get(id) {
                 Some(Hosted::Online(partition)) => {
-                    let may_report = partition.state.with(|state| state.report(*directory)).await;
+                    let may_report = partition.begin_report(*directory).await;
                     !may_report
                 }
                 _ => false,

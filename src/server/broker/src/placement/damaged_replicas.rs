@@ -12,14 +12,14 @@ use crate::placement::log_placement::{OTHER_COPIES_MIN, ReplicaMetadata};
 use crate::snapshot::Snapshot;
 
 /// Whether the other replicas can do without the one on `node`. Usually as many others must be in
-/// sync as `min.insync.replicas` says, and at least two. If it `blocks_followers`, any other
-/// replica that can lead is enough, because the ISR can only grow without the damaged leader.
+/// sync as `min.insync.replicas` says, and at least two. If it `blocks_others`, any other
+/// replica that can lead is enough: followers and consumers can only gain without the damaged leader.
 /// `can_lead` tells whether a replica could become leader now.
 fn can_step_back(
     registration: &Registration,
     node: NodeId,
     min_insync_replicas: usize,
-    blocks_followers: bool,
+    blocks_others: bool,
     can_lead: impl Fn(NodeId) -> bool,
 ) -> bool {
     let others = |replicas: &[NodeId]| {
@@ -33,7 +33,7 @@ fn can_step_back(
     // The controller would not elect an unconfirmed replica, but this one again, and so on for ever.
     let successors = others(&registration.elr) - others(&registration.unconfirmed());
     in_sync >= min_insync_replicas.max(OTHER_COPIES_MIN)
-        || (blocks_followers && in_sync + successors > 0)
+        || (blocks_others && in_sync + successors > 0)
 }
 
 /// Whether `partition` on this `node` steps back.
@@ -48,17 +48,18 @@ pub(crate) fn steps_back(
         return registration.replicas.len() > 1;
     }
 
-    let (is_damaged, repair, completeness) = partition
-        .state
-        .with_now(|state| (state.is_damaged(), state.repair, state.completeness));
-    if completeness.has_lost_records() {
+    let condition = partition.condition();
+    if condition.completeness.has_lost_records() {
         return true;
     }
-    if !is_damaged {
+    if !partition.is_damaged() {
         return false;
     }
 
-    let blocks_followers = repair == Repair::BlocksFollowers && registration.leader == Some(node);
+    // A leader that cannot read gives way to any other replica, as with a failed directory in Kafka.
+    let is_in_the_way =
+        condition.repair == Repair::BlocksFollowers || partition.keeps_failing_reads();
+    let blocks_others = is_in_the_way && registration.leader == Some(node);
     let settings = snapshot.settings.get(&partition.id.topic_id);
     let min_insync_replicas = settings
         .and_then(|settings| usize::try_from(settings.min_insync_replicas).ok())
@@ -71,7 +72,7 @@ pub(crate) fn steps_back(
         registration,
         node,
         min_insync_replicas,
-        blocks_followers,
+        blocks_others,
         can_lead,
     )
 }
@@ -90,11 +91,10 @@ pub(crate) fn report(
     in_metadata: DirectoryId,
 ) -> DirectoryId {
     let withheld = directory::withheld(partition.directory_id());
-    let (reported, is_damaged) = partition
-        .state
-        .with_now(|state| (state.reported_directory, state.is_damaged()));
-    let is_reported_already =
-        in_metadata == withheld && is_damaged && can_be_deleted(node, directories, registration);
+    let reported = partition.condition().reported_directory;
+    let is_reported_already = in_metadata == withheld
+        && partition.is_damaged()
+        && can_be_deleted(node, directories, registration);
     choose_report(withheld, reported, is_reported_already)
 }
 
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_that_blocks_followers_steps_back_for_any_eligible_replica() {
+    fn a_leader_that_blocks_others_steps_back_for_any_eligible_replica() {
         let steps_back = |isr: &[i32], elr: &[i32]| {
             can_step_back(&registration(isr, elr, 1), NodeId(1), 2, true, |id| {
                 id != NodeId(3)

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use milena_config::TopicConfig;
+use milena_log::journal::is_marker;
 use milena_log::{Log, LogConfig, LogError, LogFiles, copied};
 use milena_probe::{audit, sometimes};
 use milena_runtime::{Runtime, io};
@@ -15,7 +16,6 @@ use crate::log_directories::LogDirectories;
 use crate::log_directories::log_directory::LogDirectory;
 use crate::partition::admission::may_use_reserve;
 use crate::partition::audit::PartitionStep;
-use crate::partition::condition::Completeness;
 use crate::partition::settings::BrokerSettings;
 use crate::partition::{Partition, PartitionServices};
 use crate::placement::log_placement::{PlacementError, ReplicaMetadata, place};
@@ -147,14 +147,9 @@ impl LogOpening {
 
         let is_lost = opened.is_gone && wanted.replica.could_lead_others();
         sometimes!("a log that the metadata lists was missing", is_lost);
-        partition
-            .state
-            .with(|state| {
-                if is_lost {
-                    state.completeness = Completeness::LogLost;
-                }
-            })
-            .await;
+        if is_lost {
+            partition.note_log_lost();
+        }
 
         Hosted::Online(Arc::new(partition))
     }
@@ -173,6 +168,7 @@ impl LogOpening {
             None => (self.place_new(wanted)?, false),
         };
         let was_missing = directory.is_missing(&wanted.name.to_string());
+        let lacks_journal = exists && self.has_left_its_journal(&directory, wanted).await;
         let files = wanted.files_in(&directory).cloned();
         let mut opened = self
             .open_or_create(&directory, wanted, exists, files, config)
@@ -210,7 +206,8 @@ impl LogOpening {
         let was_cut_short = !is_created && journals.any(|journal| journal.has_lost(log.dir()));
         let was_replaced =
             directory.is_new_for(log.dir()) || self.was_on_replaced_disk(wanted.replica);
-        let is_gone = was_cut_short || (should_exist && (was_missing || was_replaced));
+        let is_gone =
+            was_cut_short || lacks_journal || (should_exist && (was_missing || was_replaced));
 
         // a replica that can lead and has no trace of a log never had one: its disk failed
         // before the log was created
@@ -310,6 +307,30 @@ impl LogOpening {
         }
 
         Ok(placed.map(|id| by_id(id).clone()))
+    }
+
+    /// Whether the log in `directory` was moved there by hand while it used the journal of a directory
+    /// that this node no longer has. Reports that.
+    async fn has_left_its_journal(&self, directory: &LogDirectory, wanted: &WantedLog) -> bool {
+        let named = wanted.replica.assigned.filter(|id| !id.is_reserved());
+        let is_retired = |id| self.directories.all().iter().all(|known| known.id() != id);
+        if !named.is_some_and(is_retired) || self.directories.is_any_offline() {
+            return false;
+        }
+
+        // An error shows again when the log is opened.
+        let files = directory.disk().list(&wanted.name.to_string()).await;
+        let has_marker = files.is_ok_and(|files| files.iter().any(|file| is_marker(&file.name)));
+        if has_marker {
+            tracing::error!(
+                partition = %wanted.name,
+                directory = directory.disk().path(),
+                "the log may have lost its last records: it was moved here after a kill, and they are \
+                 in the journal of its old directory. Start the node once with that directory in \
+                 log.dirs, and `milena cluster aside` finds them"
+            );
+        }
+        has_marker
     }
 
     /// Whether a new disk has taken the place of the directory that the metadata names. The empty

@@ -62,7 +62,7 @@ impl LogRemoval {
     /// Deletes the log in `dir` of `directory` without a delay, because all its records are
     /// elsewhere.
     pub(crate) async fn delete_now(&self, directory: &LogDirectory, dir: &str) {
-        directory.forget_deleted_log(dir, 0).await;
+        directory.forget_log(dir);
         self.directories.uncount_log(directory);
 
         if let Err(error) =

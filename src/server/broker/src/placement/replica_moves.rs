@@ -29,6 +29,7 @@ use crate::log_directories::log_directory::LogDirectory;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::partition::batch_chunks::chunks;
+use crate::partition::moving::Original;
 use crate::placement::log_removal::LogRemoval;
 use crate::placement::moves_file::MovesFile;
 use crate::registration::Registration;
@@ -355,9 +356,16 @@ impl ReplicaMover {
             None => return Ok(()),
         };
 
-        // compaction must not change the files meanwhile, nor remove transaction markers of records
-        // that are copied already
-        let _maintenance = partition.maintenance.lock().await;
+        let original = match partition.begin_move().await {
+            Ok(original) => original,
+            Err(reason) => {
+                tracing::warn!(
+                    partition = %partition.name,
+                    "a move to another log directory is cancelled: {reason}"
+                );
+                return Ok(());
+            }
+        };
         let from = partition.directory();
         let destination = self
             .directories
@@ -375,16 +383,7 @@ impl ReplicaMover {
             return Ok(());
         }
 
-        let config = partition
-            .writer
-            .lock()
-            .await
-            .as_ref()
-            .map(|log| *log.config());
-        let Some(config) = config else {
-            return Ok(());
-        };
-
+        let config = original.config;
         let mut copy = match self.resume_copy(&partition, to, config).await {
             Some(resumed) => resumed,
             None => {
@@ -395,7 +394,7 @@ impl ReplicaMover {
             }
         };
 
-        let ended = self.copy_and_switch(&mut copy, &partition).await;
+        let ended = self.copy_and_switch(&mut copy, &original).await;
         let goes_on_later =
             ended.is_ok() && self.registration.is_stopping() && self.moves.is_moving(id, to);
         if copy.is_temporary && !goes_on_later {
@@ -409,10 +408,10 @@ impl ReplicaMover {
     async fn copy_and_switch(
         &self,
         copy: &mut LogCopy,
-        partition: &Arc<Partition>,
+        original: &Original<'_>,
     ) -> Result<(), String> {
-        while self.catch_up(copy, partition).await? {
-            match self.switch(copy, partition).await? {
+        while self.catch_up(copy, original).await? {
+            match self.switch(copy, original).await? {
                 Switch::Done => break,
                 Switch::Behind => {
                     sometimes!("much was written while a log was copied to another directory")
@@ -424,15 +423,16 @@ impl ReplicaMover {
     }
 
     /// Copies until little is left. Returns false if the move was cancelled.
-    async fn catch_up(&self, copy: &mut LogCopy, partition: &Partition) -> Result<bool, String> {
+    async fn catch_up(&self, copy: &mut LogCopy, original: &Original<'_>) -> Result<bool, String> {
+        let partition = original.partition;
         let throttle = &partition.services.throttles.directories;
         loop {
             if partition.directory().has_failed() {
                 return Ok(false);
             }
 
-            let view = partition.state.with(|state| state.view()).await;
-            let step = copy.append(&view, partition).await?;
+            let view = partition.view().await;
+            let step = copy.append(&view, original).await?;
             throttle.spend(step.bytes).await;
 
             // A move that is throttled still notices that it is cancelled.
@@ -479,33 +479,25 @@ impl ReplicaMover {
             .await
             .hosted
             .contains_key(&partition.id);
+        sometimes!("a log was deleted while it was moved", !is_hosted);
         !self.registration.is_stopping() && is_under_way && is_hosted
     }
 
     /// Replaces the log of `partition` with `copy`.
-    async fn switch(
-        &self,
-        copy: &mut LogCopy,
-        partition: &Arc<Partition>,
-    ) -> Result<Switch, String> {
+    async fn switch(&self, copy: &mut LogCopy, original: &Original<'_>) -> Result<Switch, String> {
         let text = |error: LogError| error.to_string();
-        let mut writer = partition.writer.lock().await;
-        let Some(log) = writer.as_mut() else {
+        let Ok(mut log) = original.pause().await else {
             return Ok(Switch::Done);
         };
-
-        partition.until_synced().await;
+        let partition = original.partition;
         let from = partition.directory();
-        if from.has_failed() {
-            return Ok(Switch::Done);
-        }
 
-        let step = copy.append(&log.view(), partition).await?;
+        let view = log.view();
+        let step = copy.append(&view, original).await?;
         if step.has_more {
             return Ok(Switch::Behind);
         }
 
-        // Otherwise the journal could write to the original after it is deleted.
         if let Err(error) = log.leave_journal().await {
             from.fail(&error.to_string());
             return Ok(Switch::Done);
@@ -523,8 +515,8 @@ impl ReplicaMover {
             }
         }
 
-        let start = log.log_start_offset();
-        let end = log.log_end_offset();
+        let start = view.log_start_offset;
+        let end = view.log_end_offset;
         let mut new = copy.log.take().expect("it is open");
 
         // Records that were deleted meanwhile must not be served again.
@@ -539,10 +531,6 @@ impl ReplicaMover {
         }
         new.close().await.map_err(text)?;
 
-        // The log can have a remote part before the topic's new settings have reached it.
-        let mut config = *log.config();
-        config.is_tiered |= start.offset() < log.local_start();
-
         let disk = copy.destination.disk();
         let points = copy.destination.points();
         let cleaned = from.points().cleaned().get(&dir);
@@ -554,41 +542,15 @@ impl ReplicaMover {
         // more
         copy.is_temporary = false;
         let renamed = deletion::rename_log(disk, points, (&copy.name, &dir), synced).await;
+        let now = partition.runtime.clock.wall();
         let opened = match renamed {
-            Ok(()) => {
-                Log::open_with(disk, points, &dir, config, partition.runtime.clock.wall()).await
-            }
+            Ok(()) => Log::open_with(disk, points, &dir, log.config(), now).await,
             Err(error) => Err(error),
         };
 
-        // The partition belongs to the destination now, even if the copy did not open. In that case
-        // the destination fails below, so that nothing more is appended to the original.
-        partition.place.move_to(&copy.destination);
         self.directories.count_log(&copy.destination);
-        partition.services.directory_reports.add(partition.id, ());
-
-        match opened {
-            Ok((mut new, _)) if new.log_end_offset() == end => {
-                new.become_successor_of(log);
-                new.use_journal(copy.destination.journal());
-                let high_watermark = partition
-                    .state
-                    .with(|state| {
-                        state.show(&new);
-                        state.forget_read_errors();
-                        state.replica.high_watermark().offset()
-                    })
-                    .await;
-                copy.destination.high_watermarks().set(&dir, high_watermark);
-                *log = new;
-            }
-            Ok((new, _)) => copy.destination.fail(&format!(
-                "{dir}: it ends at {} and not at {end}",
-                new.log_end_offset()
-            )),
-            Err(error) => copy.destination.fail(&error.to_string()),
-        }
-
+        log.switch(&copy.destination, opened.map(|(new, _)| new))
+            .await;
         if copy.destination.has_failed() {
             // the next start finds both, or only the original
             return Ok(Switch::Done);
@@ -618,7 +580,7 @@ async fn check_space(
     destination: &LogDirectory,
     copied_bytes: u64,
 ) -> Result<(), String> {
-    let size = partition.state.with(|state| state.view().bytes()).await;
+    let size = partition.view().await.bytes();
     let free = destination
         .disk()
         .space()
@@ -678,7 +640,7 @@ impl LogCopy {
     }
 
     /// Copies some records from `view`.
-    async fn append(&mut self, view: &LogView, partition: &Partition) -> Result<Copied, String> {
+    async fn append(&mut self, view: &LogView, original: &Original<'_>) -> Result<Copied, String> {
         let text = |error: LogError| error.to_string();
         let log = self.log.as_mut().expect("the copy is open");
         if !is_prefix(log, view) {
@@ -688,7 +650,7 @@ impl LogCopy {
 
         let start = view.log_start_offset.offset();
         if view.local_start() > start.max(log.log_end_offset().offset()) {
-            restart_after_remote_part(log, view, partition).await?;
+            restart_after_remote_part(log, view, original).await?;
         } else if start > log.log_end_offset().offset() {
             log.restart_at(start).await.map_err(text)?;
         }
@@ -709,7 +671,7 @@ impl LogCopy {
         let bytes = slice.bytes().await.map_err(|error| error.to_string())?;
         let len = bytes.len();
 
-        let now = partition.runtime.clock.wall();
+        let now = original.partition.runtime.clock.wall();
         let segment_bytes = log.config().segment_bytes as usize;
         let any_epoch = LeaderEpoch(i32::MAX);
         let chunks = chunks(bytes, segment_bytes, any_epoch).map_err(|error| error.to_string())?;
@@ -749,17 +711,15 @@ async fn delete_copy(removal: &LogRemoval, directory: &LogDirectory, name: &str)
 async fn restart_after_remote_part(
     copy: &mut Log,
     view: &LogView,
-    partition: &Partition,
+    original: &Original<'_>,
 ) -> Result<(), String> {
     let at = view.local_start();
-    let directory = partition.directory();
-    let dir = partition.name.to_string();
-    let stored = milena_log::stored_snapshot(directory.disk(), &dir, at).await;
+    let stored = original.folder.stored_snapshot(at).await;
     let stored = stored.map_err(|error| error.to_string())?;
     let snapshot = stored.ok_or_else(|| format!("the log has no producer snapshot at {at}"))?;
 
     let start = view.log_start_offset.offset();
-    let now = partition.runtime.clock.wall();
+    let now = original.partition.runtime.clock.wall();
     let restarted = copy.restart_from_tier(at, start, view.epochs().clone(), snapshot, now);
     restarted.await.map_err(|error| error.to_string())
 }

@@ -14,9 +14,10 @@ use milena_types::{LeaderEpoch, TopicIdPartition};
 
 use crate::partition::append::APPENDS_AT_ONCE;
 use crate::partition::fetcher_link::FetcherChanges;
+use crate::partition::follower::LeaderAnswer;
+use crate::partition::next_step::NextStep;
 use crate::replication::alarm::Alarm;
 use crate::replication::fetch_requests::PartitionToFetch;
-use crate::replication::follower::{LeaderAnswer, NextStep};
 
 /// How long the fetcher waits for the last appends of a response.
 const PATIENCE: Duration = Duration::from_millis(10);

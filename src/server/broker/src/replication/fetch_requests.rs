@@ -18,10 +18,10 @@ use milena_wire::{Records, Str, TOPIC_IDS_SINCE};
 
 use crate::fetch::ahead_tags;
 use crate::partition::Partition;
+use crate::partition::follower::{FetchPosition, LeaderAnswer};
 use crate::peer_connection::NotConnected;
 use crate::registration::Registration;
 use crate::replication::fetch_order::FetchOrder;
-use crate::replication::follower::{FetchPosition, LeaderAnswer};
 
 /// The oldest version with the epoch of the last record.
 const OLDEST: i16 = 12;

@@ -25,6 +25,8 @@ use crate::log_directories::LogDirectories;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::partition::fetcher_link::FetcherChanges;
+use crate::partition::follower::{FetchPosition, LeaderAnswer};
+use crate::partition::next_step::NextStep;
 use crate::peer_connection;
 use crate::recorder::Recorder;
 use crate::registration::Registration;
@@ -35,7 +37,6 @@ use crate::replication::fetch_requests::{
     self, FetchError, Follower, LeaderSession, PartitionToFetch, Wanted,
 };
 use crate::replication::followed_partitions::{FollowedPartitions, Inbox};
-use crate::replication::follower::{FetchPosition, LeaderAnswer, NextStep};
 use crate::replication::leader_offsets::LeaderOffsets;
 use crate::replication::syncing_answers::{SyncingAnswers, SyncingEnds};
 use crate::replication::tiered_start::TieredStarts;
@@ -524,8 +525,7 @@ async fn until_obsolete(fetcher: &FetcherChanges, partitions: &Wanted) {
 /// first one is, so that the others need not be checked.
 async fn is_any_current(fetcher: &FetcherChanges, partitions: &Wanted) -> bool {
     for fetched in partitions.values() {
-        let state = &fetched.partition.state;
-        if state.with(|state| state.fetcher.is_active(fetcher)).await
+        if fetched.partition.is_fetched_by(fetcher).await
             && let Some(position) = fetched.partition.fetch_position().await
             && position.next == fetched.position.next
         {

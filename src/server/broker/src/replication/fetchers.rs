@@ -58,7 +58,7 @@ impl Fetchers {
 
     /// Stops fetching `partition`.
     pub(crate) async fn release(&self, partition: &Partition) {
-        partition.state.with(|state| state.fetcher.release()).await;
+        partition.release_fetcher().await;
     }
 
     fn slot(&self, partition: &Partition, snapshot: &Snapshot) -> Option<Slot> {

@@ -40,10 +40,7 @@ impl Inbox {
 
     /// Assigns `partition` to this fetcher.
     pub(crate) async fn assign(&self, partition: &Arc<Partition>) {
-        let is_new = partition
-            .state
-            .with(|state| state.fetcher.assign(&self.changes))
-            .await;
+        let is_new = partition.assign_fetcher(&self.changes).await;
         if is_new {
             self.arrivals
                 .with(|arrivals| arrivals.insert(partition.id, partition.clone()))
@@ -101,11 +98,7 @@ impl FollowedPartitions {
     pub(crate) async fn claim(&mut self, id: TopicIdPartition) -> Option<Arc<Partition>> {
         let partition = self.partitions.get(&id)?.clone();
         let fetcher = &self.inbox.changes;
-        if partition
-            .state
-            .with(|state| state.fetcher.claim(fetcher))
-            .await
-        {
+        if partition.claim_for(fetcher).await {
             return Some(partition);
         }
 

@@ -1,5 +1,5 @@
-//! Replication between brokers: what leaders answer their followers, the fetchers of followers,
-//! changes of the ISR, and the removal and repair of replicas.
+//! Replication between brokers: the fetchers of followers, changes of the ISR, and the repair of
+//! replicas. What leaders and followers do with their logs is in `partition/`.
 
 mod alarm;
 mod answer_appends;
@@ -9,9 +9,8 @@ pub(crate) mod fetch_requests;
 pub(crate) mod fetcher;
 pub(crate) mod fetchers;
 pub(crate) mod followed_partitions;
-pub(crate) mod follower;
 pub(crate) mod isr_changes;
-pub(crate) mod leader;
+pub(crate) mod lag_checks;
 pub(crate) mod leader_offsets;
 pub(crate) mod replica_repair;
 mod syncing_answers;

@@ -6,15 +6,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_metadata::Partition as RegisteredPartition;
 use milena_probe::sometimes;
 use milena_runtime::{Lane, Runtime};
 use milena_types::{NodeId, TopicIdPartition, TopicPartition};
 
 use crate::log_directories::LogDirectories;
 use crate::metadata_view::MetadataView;
-use crate::partition::Partition;
-use crate::partition::condition::Repair;
 use crate::placement::assignments::DirectoryReports;
 use crate::placement::damaged_replicas::can_be_deleted;
 use crate::registration::Registration;
@@ -67,7 +64,10 @@ pub(crate) async fn give_up_damaged(
 
         match next.hosted.get(&id) {
             Some(Hosted::Online(partition)) => {
-                if !begin_replacement(node, partition, registered).await {
+                if !partition
+                    .begin_replacement(registered.directory_of(node))
+                    .await
+                {
                     continue;
                 }
 
@@ -88,27 +88,4 @@ pub(crate) async fn give_up_damaged(
     }
 
     damaged
-}
-
-/// Marks `partition` as being replaced if it is damaged and the metadata shows the log directory
-/// that this node reported last. While a newer report is on its way to the controller, the replica
-/// may join the ISR before this node learns of it. Returns whether the partition is marked.
-async fn begin_replacement(
-    node: NodeId,
-    partition: &Partition,
-    registered: &RegisteredPartition,
-) -> bool {
-    let in_metadata = registered.directory_of(node);
-    partition
-        .state
-        .with(|state| {
-            let is_newest = state
-                .reported_directory
-                .is_none_or(|reported| in_metadata == Some(reported));
-            if state.is_damaged() && is_newest && state.violation.is_none() {
-                state.repair = Repair::BeingReplaced;
-            }
-            state.repair == Repair::BeingReplaced
-        })
-        .await
 }

@@ -12,12 +12,13 @@ use milena_batch::{Batch, BatchError};
 use milena_config::{SubjectStrategy, TopicConfig};
 use milena_runtime::sync::{Mutex, oneshot};
 use milena_runtime::{Lane, OffLane, Runtime, Shared};
-use milena_types::{ErrorCode, Instant, Offset, PartitionIndex, TopicId, TopicName};
+use milena_types::{Instant, Offset, PartitionIndex, TopicId, TopicName};
 
 use crate::broker_config::BrokerConfig;
 use crate::coordinators::broker_connections::BrokerConnections;
 use crate::fetch::topic_reader::{EARLIEST, Failure, LATEST, Reader, each_record};
 use crate::metadata_view::MetadataView;
+use crate::partition::refusal::Refusal;
 use crate::partition::refused::Refused;
 use known::{KnownSchemas, SchemaId};
 
@@ -144,7 +145,7 @@ impl SchemaValidation {
                 "Schema ids cannot be validated, since topic {} cannot be read: {reason}.",
                 self.topic
             );
-            return Err(Refused::because(ErrorCode::NotEnoughReplicas, message));
+            return Err(Refusal::SchemasUnreadable(message).into());
         }
         self.known.with(check_known).await
     }
@@ -314,5 +315,5 @@ fn check_uses(
 }
 
 fn invalid(message: String) -> Refused {
-    Refused::because(ErrorCode::InvalidRecord, message)
+    Refusal::InvalidSchemaId(message).into()
 }

@@ -13,6 +13,7 @@ use std::time::Duration;
 use milena_history::EventKind;
 use milena_metadata::{BrokerCondition, Sickness, Sidelined, Symptoms, Verdict};
 use milena_metrics::{Metric, Report};
+use milena_probe::audit;
 use milena_rpc::ConnectionInfo;
 use milena_runtime::{Lane, Meter, Runtime, Shared};
 use milena_types::{Instant, LeaderEpoch, NodeId, Uuid};
@@ -146,6 +147,7 @@ impl SicknessWatch {
 
     /// Follows the controller's answer to a heartbeat.
     pub(crate) async fn follow(&self, verdict: Verdict) {
+        audit!(&verdict, ());
         let sick = [&verdict.sidelined[..], &verdict.restarting[..]].concat();
         let own = cases_of(self.config.server.node_id, &sick);
         let is_confirmed = own

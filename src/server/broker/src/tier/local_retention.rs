@@ -34,7 +34,7 @@ pub(super) async fn retain_locally(
     // With the wrong store, the local segments are all that this broker can serve.
     let catalogue = catalogue.filter(|_| !changes.identity.is_refused());
     if let Some(catalogue) = catalogue {
-        let view = partition.state.with(|state| state.view()).await;
+        let view = partition.view().await;
         seen.look_for_new(changes, partition.id, catalogue, &view)
             .await;
     }

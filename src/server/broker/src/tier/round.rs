@@ -139,11 +139,7 @@ impl Round<'_> {
 
         // The log start offset is durable before anything below it is deleted.
         let retained = replica.retained_start(retention, now);
-        let bound = self
-            .partition
-            .state
-            .with(|state| state.retention_bound(retained))
-            .await;
+        let bound = self.partition.retention_bound(retained).await;
         let start = bound.max(replica.history.start);
         // The catalogue comes from other brokers. A round that fails changes nothing in the store.
         if !verify!(
@@ -358,7 +354,17 @@ impl Round<'_> {
             leader_epochs: closed.epochs.encode().into(),
             transactions: closed.transaction_index,
         };
-        changes.copy(&segment, files).await
+        let directory = self.partition.directory_id();
+        let copied = changes.copy(&segment, files).await;
+        sometimes!(
+            "tier: a log ended during an upload",
+            self.partition.is_closed()
+        );
+        sometimes!(
+            "tier: a log moved during an upload",
+            self.partition.directory_id() != directory
+        );
+        copied
     }
 
     /// The metadata of a new attempt to copy `local`.

@@ -9,14 +9,14 @@
 //!    clean.
 //!
 //! It never changes a file of the log. It can be stopped between two reads, and ends with its log:
-//! it creates and removes its files only under the log's lease (`lease.rs`).
+//! it creates and removes its files only through the log's `LogFolder`.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use milena_batch::{Batch, BatchError, Codecs, Limits, StoredBatch};
 use milena_probe::{always, reachable};
-use milena_runtime::{Disk, Open, Runtime};
+use milena_runtime::{Open, Runtime};
 use milena_types::{Offset, Timestamp};
 
 use super::error::CleanError;
@@ -27,7 +27,7 @@ use super::swap::NewSegment;
 use super::throttle::Throttle;
 use super::transactions::{Marker, Survey, Transactions};
 use super::{CleanRules, DirtySection, SegmentFacts, measure};
-use crate::lease::PathLease;
+use crate::folder::LogFolder;
 use crate::names::{SegmentFile, join, segment_file};
 use crate::read::chain::{Chain, Link};
 use crate::read::walk::Walk;
@@ -62,9 +62,7 @@ pub struct KeyMemory {
 
 /// A cleaning in progress.
 pub struct Cleaning {
-    disk: Arc<dyn Disk>,
-    dir: String,
-    lease: PathLease,
+    folder: LogFolder,
     index_interval_bytes: u32,
     group_limits: GroupLimits,
     view: Arc<LogView>,
@@ -128,9 +126,7 @@ impl Log {
         );
 
         Cleaning {
-            disk: self.disk.clone(),
-            dir: self.dir.clone(),
-            lease: self.lease.clone(),
+            folder: self.folder(),
             index_interval_bytes: self.config.index_interval_bytes,
             group_limits: GroupLimits {
                 bytes: u64::from(self.config.segment_bytes),
@@ -276,7 +272,11 @@ impl Cleaning {
             return Err(CleanError::Stopped("a stop was requested"));
         }
 
-        self.lease.hold().await.ok_or(CleanError::LogGone).map(drop)
+        self.folder
+            .enter()
+            .await
+            .ok_or(CleanError::LogGone)
+            .map(drop)
     }
 
     async fn next_chunk(
@@ -386,13 +386,11 @@ impl Cleaning {
 
     async fn new_segment(&self, old: &[Arc<Segment>]) -> Result<NewSegment, CleanError> {
         let base = old[0].base;
-        let path = join(&self.dir, &segment_file(base, SegmentFile::Log));
-        let path = format!("{path}{}", super::swap::CLEANED);
-
-        let _lease = self.lease.hold().await.ok_or(CleanError::LogGone)?;
-        let file = self
+        let folder = self.folder.enter().await.ok_or(CleanError::LogGone)?;
+        let path = join(folder.dir, &segment_file(base, SegmentFile::Log));
+        let file = folder
             .disk
-            .open(&path, Open::Write)
+            .open(&format!("{path}{}", super::swap::CLEANED), Open::Write)
             .await
             .map_err(CleanError::of_write)?;
         file.set_len(0).await.map_err(CleanError::of_write)?;
@@ -406,9 +404,7 @@ impl Cleaning {
             .expect("a group has a segment");
 
         Ok(NewSegment {
-            disk: self.disk.clone(),
-            dir: self.dir.clone(),
-            lease: self.lease.clone(),
+            folder: self.folder.clone(),
             old: old.to_vec(),
             segment,
             next: base,

@@ -22,7 +22,7 @@ use milena_types::Offset;
 use super::error::CleanError;
 use crate::Log;
 use crate::audit::LogStep;
-use crate::lease::PathLease;
+use crate::folder::{InFolder, LogFolder};
 use crate::names::{SegmentFile, join, segment_file};
 use crate::segment::index::IndexFiles;
 use crate::segment::remove::remove_segment;
@@ -44,9 +44,7 @@ pub(super) const KINDS: [SegmentFile; 4] = [
 
 /// A cleaned segment that is ready to replace the old ones. Pass it to [`Log::swap_in`] at once.
 pub struct NewSegment {
-    pub(super) disk: Arc<dyn Disk>,
-    pub(super) dir: String,
-    pub(super) lease: PathLease,
+    pub(super) folder: LogFolder,
     /// The segments that it replaces.
     pub(super) old: Vec<Arc<Segment>>,
     pub(super) segment: Segment,
@@ -57,19 +55,19 @@ pub struct NewSegment {
 }
 
 impl NewSegment {
-    fn path(&self, kind: SegmentFile, suffix: &str) -> String {
+    fn path(&self, dir: &str, kind: SegmentFile, suffix: &str) -> String {
         format!(
             "{}{suffix}",
-            join(&self.dir, &segment_file(self.segment.base, kind))
+            join(dir, &segment_file(self.segment.base, kind))
         )
     }
 
-    fn as_step(&self) -> LogStep {
+    fn as_step(&self, dir: &str) -> LogStep {
         let has_index = self.segment.aborted.is_some();
         LogStep::Swaps {
             offsets: self.segment.base..self.segment.end,
-            batches: self.path(SegmentFile::Log, CLEANED),
-            aborted: has_index.then(|| self.path(SegmentFile::TxnIndex, CLEANED)),
+            batches: self.path(dir, SegmentFile::Log, CLEANED),
+            aborted: has_index.then(|| self.path(dir, SegmentFile::TxnIndex, CLEANED)),
         }
     }
 
@@ -79,25 +77,25 @@ impl NewSegment {
         self.segment.growing_mut().finish();
         self.segment.has_holes |= self.next < self.segment.end;
 
-        let lease = self.lease.clone();
-        let held = lease.hold().await.ok_or(CleanError::LogGone)?;
+        let folder = self.folder.clone();
+        let inside = folder.enter().await.ok_or(CleanError::LogGone)?;
         let files = self
-            .write_indexes(aborted)
+            .write_indexes(&inside, aborted)
             .await
             .map_err(CleanError::of_write)?;
-        drop(held);
+        drop(inside);
 
-        for result in self.disk.sync_many(&files).await {
-            result.map_err(CleanError::of_write)?;
-        }
-
-        Ok(())
+        folder.sync(&files).await.map_err(CleanError::of_write)
     }
 
     /// Returns all files of the segment, for a sync.
-    async fn write_indexes(&mut self, aborted: &[AbortedTxn]) -> io::Result<Vec<Arc<dyn File>>> {
+    async fn write_indexes(
+        &mut self,
+        folder: &InFolder<'_>,
+        aborted: &[AbortedTxn],
+    ) -> io::Result<Vec<Arc<dyn File>>> {
         let index =
-            IndexFiles::write_as(&self.disk, &self.dir, self.segment.growing(), CLEANED).await?;
+            IndexFiles::write_as(folder.disk, folder.dir, self.segment.growing(), CLEANED).await?;
         let mut files: Vec<Arc<dyn File>> = vec![self.segment.file.clone()];
         files.extend(index.handles());
         self.segment.index = SegmentIndex::Files(index);
@@ -108,8 +106,8 @@ impl NewSegment {
         if !aborted.is_empty() || self.old[0].aborted.is_some() {
             let range = self.segment.base..self.segment.end;
             always!(aborted.iter().all(|txn| range.contains(&txn.last_offset)));
-            let path = self.path(SegmentFile::TxnIndex, CLEANED);
-            let index = TxnIndex::write_as(&self.disk, &path, aborted).await?;
+            let path = self.path(folder.dir, SegmentFile::TxnIndex, CLEANED);
+            let index = TxnIndex::write_as(folder.disk, &path, aborted).await?;
             files.push(index.handle());
             self.segment.aborted = Some(index);
         }
@@ -120,16 +118,19 @@ impl NewSegment {
     /// Removes the files of the new segment. The next opening of the log removes those that remain.
     pub async fn discard(&self) {
         // If the log is gone, the files went with its directory.
-        let Some(_lease) = self.lease.hold().await else {
+        let Some(folder) = self.folder.enter().await else {
             return;
         };
 
         for kind in KINDS {
-            if let Err(error) = self.disk.remove(&self.path(kind, CLEANED)).await
+            if let Err(error) = folder
+                .disk
+                .remove(&self.path(folder.dir, kind, CLEANED))
+                .await
                 && error.kind() != io::ErrorKind::NotFound
             {
                 tracing::warn!(
-                    log = %self.dir,
+                    log = folder.dir,
                     %error,
                     "a file of a stopped cleaning could not be removed; the next start removes it"
                 );
@@ -137,20 +138,21 @@ impl NewSegment {
         }
     }
 
-    async fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+    /// Turns the `.cleaned` files into `.swap` files. Only the writer of `log` does that.
+    async fn mark_as_swap(&self, log: &Log) -> io::Result<()> {
+        let Log { disk, dir, .. } = log;
         for kind in KINDS {
             if kind == SegmentFile::TxnIndex && self.segment.aborted.is_none() {
                 continue;
             }
             if kind == SegmentFile::Log {
-                self.disk.sync_dir(&self.dir).await?;
+                disk.sync_dir(dir).await?;
             }
-            self.disk
-                .rename(&self.path(kind, from), &self.path(kind, to))
+            disk.rename(&self.path(dir, kind, CLEANED), &self.path(dir, kind, SWAP))
                 .await?;
         }
 
-        self.disk.sync_dir(&self.dir).await
+        disk.sync_dir(dir).await
     }
 }
 
@@ -168,7 +170,7 @@ impl Log {
             return Err(CleanError::Stopped("the log has changed in the meantime"));
         }
 
-        audit!(self, new.as_step());
+        audit!(self, new.as_step(&self.dir));
 
         if let Err(error) = self.expect_holes().await {
             new.discard().await;
@@ -246,7 +248,7 @@ impl Log {
     }
 
     async fn swap_files(&self, new: &NewSegment) -> io::Result<()> {
-        new.rename(CLEANED, SWAP).await?;
+        new.mark_as_swap(self).await?;
         let others: Vec<Offset> = new.old[1..].iter().map(|segment| segment.base).collect();
         finish(&self.disk, &self.dir, new.segment.base, &others).await
     }

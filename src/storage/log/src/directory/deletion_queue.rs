@@ -1,6 +1,9 @@
 //! Deletes files and directories after `file.delete.delay.ms`. They have been renamed to Kafka's
 //! `.deleted` and `-delete` names before. The queue is in memory only: the next start finds the
 //! remaining ones by their names. Anything without such a name is never removed.
+//!
+//! The empty folder of a deleted log stays until the journal has freed the log's entries. After a crash,
+//! it tells the replay that the log was not taken away by hand (`journal_progress`).
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,7 +14,11 @@ use milena_probe::{always, reachable};
 use milena_runtime::{Clock, Disk, EntryKind, Open, Runtime, Shared, Signal, io, select};
 use milena_types::Instant;
 
+use super::journal_progress::JournalProgress;
 use crate::names::{DELETED_SUFFIX, is_deleted_dir, join};
+
+/// How often a folder that waits for the journal is looked at again.
+const JOURNAL_WAIT: Duration = Duration::from_secs(1);
 
 /// A file or directory that will be removed.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -36,13 +43,20 @@ pub struct DeletionQueue {
     state: Shared<State>,
     /// Raised when a deletion is queued.
     queued: Arc<Signal>,
+    journal: Arc<JournalProgress>,
+}
+
+struct Queued {
+    what: Deletion,
+    /// The groups of the journal below this number may have its records.
+    journaled_below: u64,
 }
 
 #[derive(Default)]
 struct State {
     /// Keeps deletions that are due at the same time apart, in the order of queuing.
     next: u64,
-    by_due: BTreeMap<(Instant, u64), Deletion>,
+    by_due: BTreeMap<(Instant, u64), Queued>,
     /// What has left `by_due`, and is being removed slowly.
     under_way: Option<Deletion>,
 }
@@ -61,7 +75,12 @@ impl DeletionQueue {
             clock: rt.clock.clone(),
             state: rt.shared(State::default()),
             queued: Arc::default(),
+            journal: Arc::default(),
         }
+    }
+
+    pub(crate) fn journal(&self) -> &JournalProgress {
+        &self.journal
     }
 
     /// Removes `what` after `delay_ms`.
@@ -74,9 +93,17 @@ impl DeletionQueue {
         }
 
         let delay = Duration::from_millis(u64::try_from(delay_ms).unwrap_or(0));
+        let queued = Queued {
+            what,
+            journaled_below: self.journal.written(),
+        };
+        self.add(queued, delay);
+    }
+
+    fn add(&self, queued: Queued, delay: Duration) {
         let due = self.clock.now().after(delay);
         self.state.with_now(|state| {
-            state.by_due.insert((due, state.next), what);
+            state.by_due.insert((due, state.next), queued);
             state.next += 1;
         });
         self.queued.raise();
@@ -92,7 +119,10 @@ impl DeletionQueue {
     pub async fn bytes(&self) -> u64 {
         let queued = self
             .state
-            .with(|state| Vec::from_iter(state.by_due.values().chain(&state.under_way).cloned()))
+            .with(|state| {
+                let waiting = state.by_due.values().map(|queued| &queued.what);
+                Vec::from_iter(waiting.chain(&state.under_way).cloned())
+            })
             .await;
 
         let mut paths = Vec::new();
@@ -152,8 +182,16 @@ impl DeletionQueue {
 
     async fn remove_due_at(&self, pace: Pace) -> usize {
         let mut removed = 0;
-        while let Some(what) = self.pop_due(pace) {
-            match remove(&self.disk, &what, pace).await {
+        while let Some(queued) = self.pop_due(pace) {
+            let what = &queued.what;
+            let is_in_journal = self.journal.freed() < queued.journaled_below;
+            let keeps_folder = is_in_journal && matches!(what, Deletion::Directory(_));
+
+            match remove(&self.disk, what, pace, keeps_folder).await {
+                Ok(()) if keeps_folder => {
+                    reachable!("log: a deleted folder waited for the journal");
+                    self.add(queued, JOURNAL_WAIT);
+                }
                 Ok(()) => removed += 1,
                 Err(error) => {
                     let directory = self.disk.path();
@@ -175,26 +213,31 @@ impl DeletionQueue {
             .with_now(|state| state.by_due.first_key_value().map(|((due, _), _)| *due))
     }
 
-    fn pop_due(&self, pace: Pace) -> Option<Deletion> {
+    fn pop_due(&self, pace: Pace) -> Option<Queued> {
         let now = self.clock.now();
         self.state.with_now(|state| {
             let first = state.by_due.first_entry();
-            let what = first
+            let due = first
                 .filter(|first| first.key().0 <= now)
                 .map(|first| first.remove());
             if pace == Pace::Slow {
-                state.under_way.clone_from(&what);
+                state.under_way = due.as_ref().map(|queued| queued.what.clone());
             }
-            what
+            due
         })
     }
 }
 
-async fn remove(disk: &Arc<dyn Disk>, what: &Deletion, pace: Pace) -> io::Result<()> {
+async fn remove(
+    disk: &Arc<dyn Disk>,
+    what: &Deletion,
+    pace: Pace,
+    keeps_folder: bool,
+) -> io::Result<()> {
     reachable!("log: a deleted file was removed");
     let removed = match what {
         Deletion::File(path) => remove_file(disk, path, pace).await,
-        Deletion::Directory(path) => remove_tree(disk, path, pace).await,
+        Deletion::Directory(path) => remove_tree(disk, path, pace, keeps_folder).await,
     };
 
     match removed {
@@ -217,7 +260,12 @@ async fn remove_file(disk: &Arc<dyn Disk>, path: &str, pace: Pace) -> io::Result
 
 /// Removes a directory with files. It fails if the directory contains another one, because logs do
 /// not have subdirectories.
-async fn remove_tree(disk: &Arc<dyn Disk>, path: &str, pace: Pace) -> io::Result<()> {
+async fn remove_tree(
+    disk: &Arc<dyn Disk>,
+    path: &str,
+    pace: Pace,
+    keeps_folder: bool,
+) -> io::Result<()> {
     // A file that cannot be removed must not keep the space of the others.
     let mut all_removed = Ok(());
     for entry in disk.list(path).await? {
@@ -228,5 +276,8 @@ async fn remove_tree(disk: &Arc<dyn Disk>, path: &str, pace: Pace) -> io::Result
     }
 
     all_removed?;
+    if keeps_folder {
+        return Ok(());
+    }
     disk.remove_dir(path).await
 }

@@ -2,7 +2,9 @@
 //! deletions.
 
 pub(crate) mod deletion_queue;
+pub(crate) mod journal_progress;
 pub(crate) mod offset_checkpoint;
 pub(crate) mod recovery_points;
 pub(crate) mod reserve;
 pub(crate) mod submission;
+pub(crate) mod tail_space;

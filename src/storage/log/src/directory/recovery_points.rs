@@ -121,7 +121,7 @@ impl RecoveryPoints {
             log_starts: OffsetCheckpoint::load(rt, disk, LOG_STARTS, otherwise).await?,
             cleaned: OffsetCheckpoint::load(rt, disk, CLEANER_OFFSETS, NOTHING_IS_CLEAN).await?,
             deletion_queue: DeletionQueue::new(rt, disk),
-            reserve: Reserve::new(disk),
+            reserve: Reserve::new(rt, disk),
             was_lost,
         })))
     }

@@ -11,8 +11,9 @@ use bytes::{BufMut, Bytes};
 use milena_machine::mix_bits;
 use milena_probe::{always, reachable, sometimes};
 use milena_runtime::sync::Mutex;
-use milena_runtime::{Disk, File, Open, io};
+use milena_runtime::{Disk, File, Open, Runtime, io};
 
+use super::tail_space::TailSpace;
 use crate::files::remove_if_present;
 use crate::is_no_space;
 
@@ -41,6 +42,7 @@ pub struct Reserve {
     state: Arc<Mutex<State>>,
     /// Every append asks this, so it takes no lock.
     is_released: Arc<AtomicBool>,
+    tails: Arc<TailSpace>,
 }
 
 impl fmt::Debug for Reserve {
@@ -52,12 +54,18 @@ impl fmt::Debug for Reserve {
 impl Reserve {
     /// The reserve of a directory before [`Reserve::fill`] is called: nothing is read-only, and
     /// there is nothing to release.
-    pub fn new(disk: &Arc<dyn Disk>) -> Reserve {
+    pub fn new(runtime: &Runtime, disk: &Arc<dyn Disk>) -> Reserve {
         Reserve {
             disk: disk.clone(),
             state: Arc::new(Mutex::new(State::None)),
             is_released: Arc::default(),
+            tails: Arc::new(TailSpace::new(runtime)),
         }
+    }
+
+    /// The space that busy logs have reserved. It is given back first.
+    pub fn tails(&self) -> &Arc<TailSpace> {
+        &self.tails
     }
 
     /// Whether the disk was full and may still be. Then only data that the cluster cannot work
@@ -95,8 +103,13 @@ impl Reserve {
         made
     }
 
-    /// Deletes the file because the disk is full. Returns whether that released any space.
+    /// Deletes the file because the disk is full, unless the tails give back as much. Returns whether
+    /// any space was released.
     pub async fn release(&self) -> bool {
+        if self.reclaim_from_tails().await >= RESERVE_BYTES {
+            return true;
+        }
+
         let mut state = self.state.lock().await;
         if *state != State::Held {
             return false;
@@ -124,6 +137,16 @@ impl Reserve {
         }
     }
 
+    /// Ends all tails, and returns how many bytes that has freed.
+    async fn reclaim_from_tails(&self) -> u64 {
+        let before = self.disk.space().await;
+        self.tails.reclaim().await;
+        match (before, self.disk.space().await) {
+            (Ok(before), Ok(after)) => after.free.saturating_sub(before.free),
+            _ => 0,
+        }
+    }
+
     /// Releases the reserve if `done` failed because of a full disk. Returns whether a retry is
     /// useful.
     pub async fn release_if_full<T: Sync>(&self, done: &io::Result<T>) -> bool {
@@ -146,7 +169,7 @@ impl Reserve {
 
     async fn make(&self) -> io::Result<bool> {
         match self.disk.open(RESERVE, Open::Read).await {
-            Ok(file) if is_complete(&file).await? => return Ok(true),
+            Ok(file) if is_complete(&file).await? => return self.unshare().await.map(|()| true),
             Ok(_) => self.disk.remove(RESERVE).await?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(error),
@@ -172,6 +195,15 @@ impl Reserve {
         } else {
             Err(error)
         }
+    }
+
+    /// A reserve that shares its blocks with a copy of the directory would release nothing.
+    async fn unshare(&self) -> io::Result<()> {
+        let file = self.disk.open(RESERVE, Open::Write).await?;
+
+        // This fails where the file system cannot promise space, or has too little.
+        let _ = file.reserve(0..RESERVE_BYTES).await;
+        Ok(())
     }
 
     async fn write(&self) -> io::Result<()> {

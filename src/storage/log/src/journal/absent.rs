@@ -1,64 +1,49 @@
 //! A log that the journal names, and whose folder is not in the journal's directory. It was deleted,
 //! or an operator has moved it after a crash: to another log directory, or away.
 
-use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use milena_runtime::{Disk, io};
 use milena_types::{TopicId, Uuid};
 
+use crate::directory::journal_progress::groups_in_stamp;
 use crate::files::partition_metadata;
-use crate::names::{STRAY_DIR_SUFFIX, is_deleted_dir, last_name_of, rescue_id};
-
-/// What a replay must know to find such a log.
-#[derive(Clone, Default)]
-pub struct Surroundings {
-    /// The logs that the directory had, by its checkpoint.
-    pub expected: BTreeSet<String>,
-    /// The node's other log directories.
-    pub other_disks: Vec<Arc<dyn Disk>>,
-}
+use crate::names::{STRAY_DIR_SUFFIX, last_name_of, rescue_id, unique_in};
 
 /// Where such a log is.
 pub(super) enum Whereabouts {
-    Deleted,
+    /// The node itself has deleted it, or has set it aside with all its records.
+    Removed,
     MovedTo(Arc<dyn Disk>),
     Away,
 }
 
-impl Surroundings {
-    /// Looks for the log of `topic_id` that is no longer in `dir` of `disk`.
-    pub(super) async fn find(
-        &self,
-        disk: &Arc<dyn Disk>,
-        dir: &str,
-        topic_id: TopicId,
-    ) -> io::Result<Whereabouts> {
-        // The error of another disk must not cost this one its start. The records are then kept.
-        for other in &self.other_disks {
-            let found = partition_metadata::read(other, dir).await;
-            if found.is_ok_and(|found| found == Some(topic_id)) {
-                return Ok(Whereabouts::MovedTo(other.clone()));
-            }
-        }
-
-        // The checkpoint forgets a deleted log only after a moment.
-        if self.expected.contains(dir) && !was_deleted(disk, dir).await? {
-            Ok(Whereabouts::Away)
-        } else {
-            Ok(Whereabouts::Deleted)
+/// Looks for the log of `topic_id` that is no longer in `dir` of `disk`. If the node has removed it, the
+/// journal's `run` had a number of groups in `removed_at` then.
+pub(super) async fn find(
+    disk: &Arc<dyn Disk>,
+    other_disks: &[Arc<dyn Disk>],
+    (dir, topic_id): (&str, TopicId),
+    run: u64,
+    removed_at: RangeInclusive<u64>,
+) -> io::Result<Whereabouts> {
+    // A deleted folder stays for as long as the journal may have its entries.
+    for entry in disk.list("").await? {
+        let groups = unique_in(&entry.name).map(|unique| groups_in_stamp(unique, run, dir));
+        if groups.is_some_and(|groups| removed_at.contains(&groups)) {
+            return Ok(Whereabouts::Removed);
         }
     }
-}
 
-/// Whether the node itself has deleted the log in `dir` a moment ago.
-async fn was_deleted(disk: &Arc<dyn Disk>, dir: &str) -> io::Result<bool> {
-    let entries = disk.list("").await?;
-    Ok(entries.iter().any(|entry| {
-        let name = &entry.name;
-        let first_name = name.rsplit_once('.').map(|(first, _)| first);
-        first_name == Some(dir) && is_deleted_dir(name)
-    }))
+    // The error of another disk must not cost this one its start. The records are then kept.
+    for other in other_disks {
+        let found = partition_metadata::read(other, dir).await;
+        if found.is_ok_and(|found| found == Some(topic_id)) {
+            return Ok(Whereabouts::MovedTo(other.clone()));
+        }
+    }
+    Ok(Whereabouts::Away)
 }
 
 /// Makes the folder for the records of the log `dir`, which the journal's `run` has. As a folder of

@@ -89,7 +89,7 @@ impl MissingBatches {
         let (folder, why) = match cause {
             Cause::Changed => (
                 dir.to_owned(),
-                "another program, such as Apache Kafka, changed the log before the journal was replayed",
+                "an operator or another program, such as Apache Kafka, changed the log before the journal was replayed",
             ),
             Cause::Away => (
                 make_shelter(disk, dir, run).await?,

@@ -11,7 +11,6 @@ use milena_runtime::sync::{OwnedSemaphorePermit, Semaphore};
 use milena_runtime::{Disk, File, Runtime, Shared, Signal, io};
 use milena_types::Offset;
 
-use super::absent::Surroundings;
 use super::file::{Storage, sync_or_fence};
 use super::format::{BLOCK, FIRST_GROUP, GROUP_LEN_MAX, GroupBuilder};
 use super::recover::recover;
@@ -172,22 +171,22 @@ impl State {
 }
 
 impl Journal {
-    /// Replays the journal on `disk`, durably. Call this before any partition's log there is opened,
-    /// and then ask [`Journal::has_lost`] for each.
+    /// Replays the journal on `disk`, durably. Call this before any partition's log is opened there
+    /// or on the node's `other_disks`, and then ask [`Journal::has_lost`] for each.
     pub async fn recover(
         runtime: &Runtime,
         disk: &Arc<dyn Disk>,
         points: &RecoveryPoints,
         config: JournalConfig,
-        surroundings: &Surroundings,
+        other_disks: Vec<Arc<dyn Disk>>,
     ) -> Result<Journal, LogError> {
         let replay_failed = || failed(disk.path(), "replaying its journal failed");
         let mut lost = lost::read(disk).await.map_err(replay_failed())?;
-        let mut recovered = recover(points, config.length_max(), surroundings, &mut lost).await;
+        let mut recovered = recover(points, config.length_max(), &other_disks, &mut lost).await;
 
         // a sync that failed for lack of space has fenced the directory, and is never repeated
         if points.fenced().is_none() && points.reserve().release_if_full(&recovered).await {
-            recovered = recover(points, config.length_max(), surroundings, &mut lost).await;
+            recovered = recover(points, config.length_max(), &other_disks, &mut lost).await;
         }
         let storage = recovered.map_err(replay_failed())?;
 
@@ -214,7 +213,7 @@ impl Journal {
             marker_places: Semaphore::new(MARKERS_AT_ONCE),
             admissions: Arc::new(Semaphore::new(ADMISSIONS_MAX)),
             lost,
-            other_disks: surroundings.other_disks.clone(),
+            other_disks,
         })))
     }
 
@@ -338,6 +337,8 @@ impl Journal {
             );
             state.ring.written(position, len);
         });
+        let progress = self.0.points.deletion_queue().journal();
+        progress.note_written(self.0.run, ring.next.sequence + 1);
         storage.file.sync().await?;
 
         let took = self.0.runtime.clock.now().since(began);

@@ -20,6 +20,7 @@ use milena_runtime::{Disk, Entry, Lane, Open, io};
 
 use super::Journal;
 use crate::files::remove_if_present;
+use crate::folder::{InFolder, LogFolder};
 use crate::names::{join, segment_of};
 
 const SUFFIX: &str = ".journal.deleted";
@@ -51,36 +52,46 @@ pub fn is_marker_file(name: &str) -> bool {
 }
 
 impl Journal {
-    /// Makes a marker for the log in `dir`, in the background. The result gets its number once it is
+    /// Makes a marker in the `folder` of a log, in the background. The result gets its number once it is
     /// durable. `None` if the log must ask again later.
-    pub(crate) fn make_marker(&self, dir: &str) -> Option<oneshot::Receiver<u64>> {
+    pub(crate) fn make_marker(
+        &self,
+        folder: impl FnOnce() -> LogFolder,
+    ) -> Option<oneshot::Receiver<u64>> {
         let (number, admission) = self.admit()?;
         let (sender, receiver) = oneshot::channel();
         let journal = self.clone();
-        let dir = dir.to_owned();
+        let folder = folder();
 
         self.0
             .runtime
             .spawn(Lane::Data, "journal-marker", async move {
-                match journal.create_durably(&dir, number).await {
-                    Ok(()) => {
-                        reachable!("journal: a log got a marker");
-                        let _ = sender.send(number);
-                    }
-                    // Commits go on without the journal, and report a disk that is broken.
-                    Err(error) => {
-                        tracing::warn!(log = dir, %error, "the log cannot use the journal")
-                    }
+                if journal.create_durably(&folder, number).await {
+                    reachable!("journal: a log got a marker");
+                    let _ = sender.send(number);
                 }
                 drop(admission);
             });
         Some(receiver)
     }
 
-    async fn create_durably(&self, dir: &str, number: u64) -> io::Result<()> {
+    /// Returns whether the marker is there.
+    async fn create_durably(&self, folder: &LogFolder, number: u64) -> bool {
         let _place = self.0.marker_places.acquire().await;
-        create(&self.0.disk, dir, number).await?;
-        self.or_fence(self.0.disk.sync_dir(dir).await)
+        let Some(InFolder { disk, dir, .. }) = &folder.enter().await else {
+            return false;
+        };
+
+        let mut created = create(disk, dir, number).await;
+        if created.is_ok() {
+            created = self.or_fence(disk.sync_dir(dir).await);
+        }
+
+        // Commits go on without the journal, and report a disk that is broken.
+        if let Err(error) = &created {
+            tracing::warn!(log = dir, %error, "the log cannot use the journal");
+        }
+        created.is_ok()
     }
 }
 

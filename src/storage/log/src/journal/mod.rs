@@ -25,7 +25,8 @@
 //! 6. **Only the active segment of a log with a marker has a tail, or ends with zeroes** (`tail`).
 //! 7. **No entry is dropped in silence.** Kafka refuses a log with a marker. If the marker is taken
 //!    away all the same, the records that the log lacks are reported and kept (`bypassed`). The
-//!    entries of a log that was moved by hand follow it, or are kept too (`absent`).
+//!    entries of a log that was moved by hand follow it, or are kept too (`absent`). Only a folder
+//!    that the node has renamed shows that a log was deleted.
 //!
 //! One case stays ambiguous, as in the log itself: if the newest groups are corrupted before they
 //! are replayed, they look like the torn end that a crash leaves.
@@ -44,7 +45,6 @@ pub(crate) mod tail;
 mod tail_memory;
 mod upkeep;
 
-pub use absent::Surroundings;
 pub use handle::{Journal, JournalConfig};
 pub use marker::{GUARD, is_marker, is_marker_file};
 pub use {file::JOURNAL, lost::LOST_LOGS};

@@ -2,12 +2,12 @@
 //! empty. A crash at any step leads to the same steps again.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use milena_probe::reachable;
 use milena_runtime::sync::Mutex;
-use milena_runtime::{Open, io};
+use milena_runtime::{Disk, Open, io};
 
-use super::absent::Surroundings;
 use super::file::{JOURNAL, JournalFile, Storage};
 use super::format::{BLOCK, Cursor, FIRST_GROUP, Header};
 use super::lost;
@@ -19,7 +19,7 @@ use crate::{RecoveryPoints, is_no_space};
 pub(super) async fn recover(
     points: &RecoveryPoints,
     length_max: u64,
-    surroundings: &Surroundings,
+    other_disks: &[Arc<dyn Disk>],
     lost: &mut BTreeSet<String>,
 ) -> io::Result<Option<Storage>> {
     let disk = points.disk();
@@ -62,7 +62,7 @@ pub(super) async fn recover(
             run,
             next: stored.header.oldest,
         };
-        let cut_short = replay(disk, points, surroundings, &mut groups).await?;
+        let cut_short = replay(disk, points, other_disks, &mut groups).await?;
         if !cut_short.is_empty() {
             lost.extend(cut_short);
             lost::write(disk, lost).await?;

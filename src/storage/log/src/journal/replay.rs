@@ -9,7 +9,7 @@ use milena_probe::{reachable, sometimes};
 use milena_runtime::{Disk, File, Open, io};
 use milena_types::{Offset, TopicId};
 
-use super::absent::{Surroundings, Whereabouts};
+use super::absent::{self, Whereabouts};
 use super::bypassed::{Cause, MissingBatches};
 use super::format::{BLOCK, Cursor, Entry, FIRST_GROUP, GROUP_HEAD_LEN, GroupHead, decode_group};
 use super::marker;
@@ -109,16 +109,24 @@ struct NamedLog {
     missing: MissingBatches,
 }
 
+/// A log that the journal names, and that has no folder.
+#[derive(Default)]
+struct AbsentLog {
+    entries: Vec<Entry>,
+    /// The number of groups up to the one with its last entry.
+    groups: u64,
+}
+
 /// Replays `groups` up to the first one that cannot be read. Durable when it returns. Returns the logs
 /// that lack records, and that no other broker has served since.
 pub(super) async fn replay(
     disk: &Arc<dyn Disk>,
     points: &RecoveryPoints,
-    surroundings: &Surroundings,
+    other_disks: &[Arc<dyn Disk>],
     groups: &mut Groups<'_>,
 ) -> io::Result<Vec<String>> {
     let mut logs: BTreeMap<String, NamedLog> = BTreeMap::new();
-    let mut absent: BTreeMap<String, Vec<Entry>> = BTreeMap::new();
+    let mut absent: BTreeMap<String, AbsentLog> = BTreeMap::new();
     let mut bytes = 0;
     while let Some(entries) = groups.next().await? {
         for entry in entries {
@@ -133,8 +141,9 @@ pub(super) async fn replay(
             if let Some(log) = logs.get_mut(&entry.dir) {
                 bytes += log.take(disk, entry, is_unsynced).await?;
             } else {
-                let entries = absent.entry(entry.dir.clone()).or_default();
-                entries.extend(is_unsynced.then_some(entry));
+                let log = absent.entry(entry.dir.clone()).or_default();
+                log.groups = groups.next.sequence;
+                log.entries.extend(is_unsynced.then_some(entry));
             }
         }
     }
@@ -147,8 +156,8 @@ pub(super) async fn replay(
             cut_short.push(dir);
         }
     }
-    for (dir, entries) in absent {
-        if follow(disk, surroundings, &dir, &entries, groups.run).await? {
+    for (dir, log) in absent {
+        if follow(disk, other_disks, &dir, &log, groups).await? {
             cut_short.push(dir);
         }
     }
@@ -168,22 +177,26 @@ pub(super) async fn replay(
     Ok(cut_short)
 }
 
-/// Brings `entries` to their log, which is no longer in `dir` of `disk`, or else keeps them. Returns
-/// whether that log lacks records.
+/// Brings the entries of `log`, which is no longer in `dir` of `disk`, to its new place, or else keeps
+/// them. Returns whether it lacks records. `groups` are read to their end.
 async fn follow(
     disk: &Arc<dyn Disk>,
-    surroundings: &Surroundings,
+    other_disks: &[Arc<dyn Disk>],
     dir: &str,
-    entries: &[Entry],
-    run: u64,
+    log: &AbsentLog,
+    groups: &Groups<'_>,
 ) -> io::Result<bool> {
+    let entries = &log.entries;
+    let run = groups.run;
     let Some(newest) = entries.last() else {
         return Ok(false);
     };
     let topic_id = newest.place.topic_id;
 
-    match surroundings.find(disk, dir, topic_id).await? {
-        Whereabouts::Deleted => {
+    // One more group may have been written, and not synced.
+    let removed_at = log.groups..=groups.next.sequence + 1;
+    match absent::find(disk, other_disks, (dir, topic_id), run, removed_at).await? {
+        Whereabouts::Removed => {
             reachable!("journal: it named a log that was deleted");
             return Ok(false);
         }
@@ -215,8 +228,15 @@ async fn replay_on(
 ) -> io::Result<bool> {
     let found = NamedLog::read(disk, dir).await?;
     let mut log = found.ok_or(io::ErrorKind::NotFound)?;
+    // Only some files may have been moved, or the log was opened there without this journal.
+    let is_unmarked = !log.files.iter().any(|name| marker::is_marker_file(name));
+    let last_marker = entries.last().map(|entry| entry.place.marker);
     for entry in entries {
-        log.take(disk, entry.clone(), true).await?;
+        if is_unmarked && last_marker == Some(entry.place.marker) {
+            log.look_for(disk, entry, false).await?;
+        } else {
+            log.take(disk, entry.clone(), true).await?;
+        }
     }
 
     let segments = Vec::from_iter(log.segments.values().cloned());
@@ -232,9 +252,10 @@ async fn sync_all(disk: &Arc<dyn Disk>, segments: &[Arc<dyn File>]) -> io::Resul
 }
 
 impl NamedLog {
-    /// `None` if there is no such folder.
+    /// `None` if there is no such folder, or if its files have been taken out.
     async fn read(disk: &Arc<dyn Disk>, dir: &str) -> io::Result<Option<NamedLog>> {
         let entries = match disk.list(dir).await {
+            Ok(entries) if entries.is_empty() => return Ok(None),
             Ok(entries) => entries,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(error),
@@ -324,16 +345,21 @@ impl NamedLog {
     /// Whether someone may only have removed the marker, as operators remove `*.deleted` from full
     /// disks. Kafka cannot pass the guard, and no cleaner changes the last segment, at `base`.
     fn may_be_untouched(&self, base: Offset) -> bool {
+        self.files.contains(marker::GUARD)
+            && self.last_segment() == Some(base)
+            && self.missing.is_empty()
+    }
+
+    fn last_segment(&self) -> Option<Offset> {
         let names = self.files.iter();
-        let last = names
+        names
             .filter_map(|name| base_of(name, SegmentFile::Log))
-            .max();
-        self.files.contains(marker::GUARD) && last == Some(base) && self.missing.is_empty()
+            .max()
     }
 
     /// Writes the bytes of `entry` to their place, if they still belong there. Returns how many.
     async fn apply(&mut self, disk: &Arc<dyn Disk>, entry: Entry) -> io::Result<usize> {
-        let Entry { dir, place, bytes } = entry;
+        let Entry { dir, place, bytes } = &entry;
 
         let is_same_topic = self.topic_id.is_none_or(|id| id == place.topic_id);
         if !is_same_topic || !self.files.contains(&marker::name(place.marker)) {
@@ -341,10 +367,12 @@ impl NamedLog {
             return Ok(0);
         }
 
-        // Retention has deleted the segment, or its name was never synced. In the second case no
-        // record in it was acknowledged.
+        // Retention has deleted the segment. It always leaves a later one, and an operator may not.
         let name = segment_file(place.segment, SegmentFile::Log);
         if !self.files.contains(&name) {
+            if self.last_segment().is_none_or(|last| last < place.segment) {
+                self.missing.compare(&entry, None).await?;
+            }
             return Ok(0);
         }
 
@@ -358,14 +386,16 @@ impl NamedLog {
                     leader_epoch = %place.leader_epoch,
                     "replaying the journal"
                 );
-                unknown.insert(disk.open(&join(&dir, &name), Open::Write).await?)
+                unknown.insert(disk.open(&join(dir, &name), Open::Write).await?)
             }
         };
 
         // Bytes that can be read there are written too: after a failed sync they are only cached.
         let len = bytes.len();
         let position = u64::from(place.position);
-        segment.write_at(position, &[bytes]).await?;
+        segment
+            .write_at(position, std::slice::from_ref(bytes))
+            .await?;
         Ok(len)
     }
 }

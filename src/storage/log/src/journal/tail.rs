@@ -8,7 +8,8 @@
 //! 2. **It is written before each sync** (`file`). Otherwise the journal would free the only durable
 //!    copy of its records.
 //! 3. **Its space is reserved before the append.** The journal may acknowledge the records, and by
-//!    the time that they are written, anyone may have filled the disk.
+//!    the time that they are written, anyone may have filled the disk. It ends before any append
+//!    is refused for lack of space ([`TailSpace`]).
 //! 4. **Only a log with a marker has one, and only if acknowledgements wait for commits.** A kill
 //!    loses the tail. Then the journal has what was acknowledged, and the marker keeps Kafka out.
 //! 5. **It ends before anything else changes the file**: a roll, a truncation, a deletion, a close.
@@ -29,6 +30,7 @@ use milena_types::Instant;
 
 use super::tail_memory::TailMemory;
 use super::{Journal, JournalConfig};
+use crate::TailSpace;
 use crate::read::readers::Readers;
 
 /// Smaller appends are joined into pieces of this size.
@@ -42,6 +44,7 @@ pub(crate) struct Tail {
     pub file: Arc<dyn File>,
     readers: Arc<Readers>,
     memory: Arc<TailMemory>,
+    space: Arc<TailSpace>,
     config: JournalConfig,
     state: Shared<State>,
     /// Held while the file is written, or its length is changed.
@@ -84,10 +87,13 @@ impl Tail {
             reserved: size,
             ..State::default()
         };
+        let space = journal.0.points.reserve().tails().clone();
+        space.note_begun();
         Tail {
             file,
             readers: readers.clone(),
             memory: journal.0.tail_memory.clone(),
+            space,
             config: journal.0.config,
             state: journal.0.runtime.shared(state),
             writing: Mutex::new(()),
@@ -149,6 +155,9 @@ impl Tail {
             return Ok(());
         };
 
+        if self.space.is_short() {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
         self.file.reserve(range.clone()).await?;
         let note = |state: &mut State| state.reserved = state.reserved.max(range.end);
         self.state.with(note).await;
@@ -202,6 +211,7 @@ impl Tail {
         };
         let (end, was_padded) = self.state.with(release).await;
         self.file.set_len(end).await?;
+        self.space.note_ended();
         Ok(was_padded)
     }
 

@@ -164,6 +164,8 @@ impl Journal {
             "a place is used again only after the header has moved past it"
         );
         self.change(|state| state.ring.oldest = oldest);
+        let progress = self.0.points.deletion_queue().journal();
+        progress.note_freed(oldest.sequence);
         Ok(())
     }
 

@@ -75,7 +75,7 @@ impl Log {
             dir: dir.to_owned(),
             topic_id,
             config,
-            lease: Default::default(),
+            folder_owner: Default::default(),
             writer: Writer::new(points.clone(), dir),
             start: Offset::ZERO,
             remote_start: None,

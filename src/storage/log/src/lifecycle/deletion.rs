@@ -75,7 +75,7 @@ impl Log {
         );
 
         // Nothing may write to its files, or create any, once its name is gone.
-        self.lease.end().await;
+        self.folder_owner.end().await;
         self.await_marker().await;
         if self.has_tail() {
             self.remove_tail().await?;
@@ -93,7 +93,7 @@ impl Log {
 
     /// As [`set_aside`], for an open log.
     pub async fn set_aside(mut self, unique: Uuid) -> Result<String, LogError> {
-        self.lease.end().await;
+        self.folder_owner.end().await;
 
         // No replay of the journal will reach the log under its new name.
         self.leave_journal().await?;
@@ -167,6 +167,7 @@ async fn rename_and_forget(
         .await
         .map_err(failed(dir, "removing its guard failed"))?;
 
+    let unique = points.deletion_queue().journal().stamp(unique, dir);
     let last_name = last_name_of(dir, unique, suffix);
     disk.rename(dir, &last_name)
         .await

@@ -48,13 +48,24 @@ impl Opener<'_> {
                 return Ok((found, Vec::new()));
             }
 
-            reachable!("log: segments below the log start were damaged");
-            tracing::warn!(
-                log = self.dir,
-                %start,
-                "the producers of records below the log start are not known, because the segments \
-                 there are damaged"
-            );
+            // A power loss can undo the trim of a preallocated segment. Its zeroes then end the search,
+            // although no batch is missing.
+            if found
+                .segments
+                .last()
+                .is_some_and(|last| last.end == served[0])
+            {
+                reachable!("log: only zeroes followed the segments below the log start");
+                self.write_snapshot(served[0], &found.producers).await?;
+            } else {
+                reachable!("log: segments below the log start were damaged");
+                tracing::warn!(
+                    log = self.dir,
+                    %start,
+                    "the producers of records below the log start are not known, because the \
+                     segments there are damaged"
+                );
+            }
         }
 
         let entries = self.disk.list(self.dir).await?;
@@ -88,8 +99,12 @@ impl Opener<'_> {
             "the older batches of the producers were read from segments below the log start"
         );
 
-        // `remove_below` syncs the files. On a full disk, that removal is what frees space.
-        match snapshots::write(self.disk, self.dir, first, &producers).await {
+        self.write_snapshot(first, &producers).await
+    }
+
+    /// `remove_below` syncs the files. On a full disk, that removal is what frees space.
+    async fn write_snapshot(&self, at: Offset, producers: &Producers) -> io::Result<()> {
+        match snapshots::write(self.disk, self.dir, at, producers).await {
             Err(error) if !crate::is_no_space(&error) => Err(error),
             _ => Ok(()),
         }

@@ -642,7 +642,7 @@ impl Opener<'_> {
         Log {
             disk: self.disk.clone(),
             dir: self.dir.to_owned(),
-            lease: Default::default(),
+            folder_owner: Default::default(),
             topic_id,
             config: self.config,
             writer: Writer::new(points.clone(), self.dir),

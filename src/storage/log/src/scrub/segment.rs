@@ -12,7 +12,7 @@ use std::sync::Arc;
 use milena_batch::BatchHeader;
 use milena_machine::SharedMap;
 use milena_probe::{always, sometimes};
-use milena_runtime::{Disk, File, io};
+use milena_runtime::{File, io};
 use milena_types::{Offset, Timestamp};
 
 use super::aborts::Aborts;
@@ -24,7 +24,7 @@ use crate::segment::index::{BatchShape, IndexBuilder, OffsetEntry, TimeEntry};
 use crate::segment::scan::{CHUNK, Scan, Step};
 use crate::segment::txn_index::{AbortedTxn, TxnIndex};
 use crate::segment::{Segment, SegmentIndex};
-use crate::{Log, LogView, ReadError, stored_snapshot};
+use crate::{Log, LogFolder, LogView, ReadError};
 
 /// How many positions are tried to find a batch after damage. Each costs a read. If none is a
 /// batch, the rest of the segment counts as damaged.
@@ -32,8 +32,7 @@ const CANDIDATES_MAX: usize = 256;
 
 /// A prepared scrub.
 pub struct Scrub {
-    disk: Arc<dyn Disk>,
-    dir: String,
+    folder: LogFolder,
     is_compacted: bool,
     view: Arc<LogView>,
     segment: Arc<Segment>,
@@ -85,8 +84,7 @@ impl Scrubbed {
 impl Scrub {
     pub(super) fn new(log: &Log, segment: Arc<Segment>) -> Scrub {
         Scrub {
-            disk: log.disk.clone(),
-            dir: log.dir.clone(),
+            folder: log.folder(),
             is_compacted: log.config.compacted,
             view: log.view(),
             segment,
@@ -216,7 +214,7 @@ impl Scrub {
             return Ok(Aborts::new(Some(&SharedMap::new())));
         }
 
-        let snapshot = stored_snapshot(&self.disk, &self.dir, segment.base).await?;
+        let snapshot = self.folder.stored_snapshot(segment.base).await?;
         let producers = snapshot.and_then(|bytes| {
             Producers::decode_snapshot(&bytes, segment.base, Timestamp::NONE).ok()
         });

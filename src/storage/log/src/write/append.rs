@@ -131,11 +131,19 @@ impl Log {
         if self.fenced.is_none()
             && incoming.bytes <= self.config.segment_bytes
             && roll_before(&self.config, &self.active_shape(), &incoming, now).is_some()
-            && let Err(error) = Box::pin(self.roll(now)).await
+            && let Err(error) = Box::pin(self.roll_for_append(now)).await
         {
             return Err(self.append_failed("rolling a segment failed", &error));
         }
         Ok(())
+    }
+
+    async fn roll_for_append(&mut self, now: Timestamp) -> io::Result<()> {
+        let rolled = self.roll(now).await;
+        if rolled.as_ref().is_err_and(is_no_space) && self.reclaim_space().await? {
+            return self.roll(now).await;
+        }
+        rolled
     }
 
     fn check_append(&self, batches: &[Batch], epoch: LeaderEpoch) -> Result<(), AppendError> {
@@ -324,7 +332,7 @@ impl Log {
         // rolling is allowed before any batch, so segment boundaries may be anywhere
         let should_roll =
             is_due || (self.active.size > 0 && buggify!("log: a roll before it is due"));
-        if should_roll && let Err(error) = Box::pin(self.roll(now)).await {
+        if should_roll && let Err(error) = Box::pin(self.roll_for_append(now)).await {
             // the last step of a roll activates the new segment; before that, no batch was changed
             return Err(self.append_failed("rolling a segment failed", &error));
         }
@@ -342,7 +350,7 @@ impl Log {
             .filter_map(EndedTxn::aborted)
             .collect();
 
-        let txn_index = match self.index_aborted(&aborted).await {
+        let txn_index = match self.index_aborted_for_append(&aborted).await {
             Ok(txn_index) => txn_index,
             // the entries written so far do not count; the next ones overwrite them
             Err(error) => {
@@ -388,6 +396,17 @@ impl Log {
                 TimestampType::CreateTime => Timestamp::NONE,
             },
         })
+    }
+
+    async fn index_aborted_for_append(
+        &mut self,
+        aborted: &[AbortedTxn],
+    ) -> io::Result<Option<TxnIndex>> {
+        let indexed = self.index_aborted(aborted).await;
+        if indexed.as_ref().is_err_and(is_no_space) && Box::pin(self.reclaim_space()).await? {
+            return self.index_aborted(aborted).await;
+        }
+        indexed
     }
 
     /// Adds `aborted` to the transaction index of the active segment. The new entries count only

@@ -61,7 +61,8 @@ impl Log {
             if journaling.small_commits >= COMMITS_UNTIL_BUSY
                 || journaling.recent_bytes >= journal.config().busy_bytes()
             {
-                journaling.coming_marker = journal.make_marker(&self.dir);
+                let folder = || self.folder_owner.handle(&self.disk, &self.dir);
+                journaling.coming_marker = journal.make_marker(folder);
             }
             return;
         };

@@ -9,8 +9,13 @@ use crate::{Log, LogError, Removal};
 
 impl Log {
     /// Deletes the log or sets it aside, and creates an empty one at offset 0 with the same
-    /// name and topic. Durable when it returns. After a crash in between, there is no log.
-    pub async fn replace(self, unique: Uuid, removal: Removal) -> Result<Log, LogError> {
+    /// name and topic. Durable when it returns. After a crash in between, there is no log. Also
+    /// returns the name under which the old one was set aside.
+    pub async fn replace(
+        self,
+        unique: Uuid,
+        removal: Removal,
+    ) -> Result<(Log, Option<String>), LogError> {
         reachable!("log: a log was replaced by an empty one");
         let disk = self.disk.clone();
         let points = self.writer.points().clone();
@@ -20,10 +25,10 @@ impl Log {
         let cuts = self.cuts;
         let journal = self.journaling.as_ref().map(|used| used.journal.clone());
 
-        match removal {
-            Removal::Delete => self.delete(unique).await?,
-            Removal::SetAside => _ = self.set_aside(unique).await?,
-        }
+        let aside = match removal {
+            Removal::Delete => self.delete(unique).await.map(|()| None)?,
+            Removal::SetAside => Some(self.set_aside(unique).await?),
+        };
 
         let mut created = Log::create_with(&disk, &points, &dir, topic_id, config).await;
 
@@ -41,6 +46,6 @@ impl Log {
         if let Some(journal) = journal {
             log.use_journal(&journal);
         }
-        Ok(log)
+        Ok((log, aside))
     }
 }

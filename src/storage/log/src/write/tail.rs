@@ -11,7 +11,7 @@ use milena_types::Instant;
 
 use crate::journal::tail::Tail;
 use crate::log::Journaling;
-use crate::{Log, LogError};
+use crate::{Log, LogError, is_no_space};
 
 /// A log without an append for this long is no longer busy.
 pub const CALM_AFTER: Duration = Duration::from_secs(1);
@@ -84,7 +84,18 @@ impl Log {
         if self.has_tail() {
             Box::pin(self.end_tail()).await?;
         }
-        self.active.file.write_at(position, pieces).await
+        let written = self.active.file.write_at(position, pieces).await;
+        if written.as_ref().is_err_and(is_no_space) && Box::pin(self.reclaim_space()).await? {
+            return self.active.file.write_at(position, pieces).await;
+        }
+        written
+    }
+
+    /// Call this when the disk had no space. It ends the tails of all logs there, and returns whether
+    /// that may have freed some.
+    pub(crate) async fn reclaim_space(&mut self) -> io::Result<bool> {
+        self.end_tail().await?;
+        Ok(self.writer.points().reserve().tails().reclaim().await)
     }
 
     /// Notes an append of `bytes`, and begins a tail if that makes the log busy. Returns whether the

@@ -22,7 +22,7 @@ use crate::names::{SegmentFile, join, segment_file};
 use crate::producers::Producers;
 use crate::retention::{Plan, Retention, SegmentAge, plan};
 use crate::segment::Segment;
-use crate::{Log, LogError, is_no_space};
+use crate::{Log, LogError, LogFolder, is_no_space};
 
 /// Which local segments a tiered log keeps. A negative limit means no limit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -36,7 +36,7 @@ pub struct LocalRetention {
 }
 
 /// The intact producer snapshot at `offset` of the log in `dir`, if it has one.
-pub async fn stored_snapshot(
+async fn stored_snapshot(
     disk: &Arc<dyn Disk>,
     dir: &str,
     offset: Offset,
@@ -44,6 +44,16 @@ pub async fn stored_snapshot(
     let path = join(dir, &segment_file(offset, SegmentFile::Snapshot));
     let stored = read_bytes_up_to(disk, &path, snapshots::SNAPSHOT_MAX).await?;
     Ok(stored.filter(|bytes| Producers::decode_snapshot(bytes, offset, Timestamp::NONE).is_ok()))
+}
+
+impl LogFolder {
+    /// The intact producer snapshot at `offset`. `None` if there is none, or if the log has ended.
+    pub async fn stored_snapshot(&self, offset: Offset) -> io::Result<Option<Bytes>> {
+        match self.enter().await {
+            Some(folder) => stored_snapshot(folder.disk, folder.dir, offset).await,
+            None => Ok(None),
+        }
+    }
 }
 
 impl Log {

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use milena_batch::{Batch, BatchBuilder, Compression, Limits};
 use milena_log::clean::{CleanRules, KeyMemory, KeySecret, TaskContext, Throttle};
+use milena_log::journal::JOURNAL;
 use milena_log::journal::format::Header;
-use milena_log::journal::{JOURNAL, Surroundings};
 use milena_log::{
     Committer, Journal, JournalConfig, Log, LogConfig, LogError, LogFiles, RecoveryPoints,
 };
@@ -58,8 +58,7 @@ impl Process {
     ) -> Result<Process, LogError> {
         let mounted = disk.mount();
         let points = RecoveryPoints::load(&runtime, &mounted).await?;
-        let alone = Surroundings::default();
-        let journal = Journal::recover(&runtime, &mounted, &points, config, &alone).await?;
+        let journal = Journal::recover(&runtime, &mounted, &points, config, Vec::new()).await?;
 
         let kept_up = journal.clone();
         let upkeep = runtime.spawn(Lane::Data, "journal", async move {

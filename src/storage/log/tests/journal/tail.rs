@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
+use futures_util::future::join;
 use milena_log::{AppendError, JournalConfig, Log, LogConfig};
-use milena_types::LeaderEpoch;
+use milena_types::{LeaderEpoch, Offset};
 use milena_world::{DiskEffect, DiskFault, DiskOp, block_on};
 
 use super::process::{NOW, is_in_segments, read, record};
-use super::{ROOMY, SEGMENT, Story, append};
+use super::{OTHER_DIR, ROOMY, SEGMENT, Story, append};
 use crate::support::DIR;
 
 /// A log with a tail, whose file has all its records and then zeroes.
@@ -181,6 +182,29 @@ fn a_disk_that_fills_up_has_room_for_what_was_acknowledged() {
     assert_eq!(log.fenced(), None);
     assert_eq!(file_len(&story), log.size());
     assert_eq!(last_value(&log), acknowledged);
+}
+
+#[test]
+fn the_space_that_another_log_has_reserved_is_given_back_before_an_append_is_refused() {
+    let story = Story::new(ROOMY);
+    let mut quiet = block_on(story.process.create(OTHER_DIR)).unwrap();
+    let mut busy = padded_log(&story);
+    story.commit(&mut busy, &"x".repeat(100_000));
+    let control = &story.disk.control;
+    control.set_capacity(Some(control.used()));
+
+    let batch = record("key", &"y".repeat(50_000));
+    let append = quiet.append(vec![batch], LeaderEpoch(0), NOW);
+    let owner_of_busy = async {
+        story.process.points.reserve().tails().until_short().await;
+        busy.remove_tail().await.unwrap();
+    };
+    let (appended, ()) = block_on(join(append, owner_of_busy));
+    assert_eq!(appended.unwrap().base_offset, Offset::ZERO);
+
+    // Nothing is reserved again for a while.
+    story.commit(&mut busy, &"x".repeat(10_000));
+    assert!(!busy.has_tail());
 }
 
 #[test]

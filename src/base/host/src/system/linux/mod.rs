@@ -63,12 +63,13 @@ impl System for Linux {
         if spare_blocks.saturating_mul(stat.f_frsize) < len + UNRESERVED_BYTES {
             return Err(io::ErrorKind::StorageFull.into());
         }
-        Ok(fallocate(
-            file,
-            FallocateFlags::KEEP_SIZE,
-            range.start,
-            len,
-        )?)
+
+        // After `cp -a` on XFS, the file shares its blocks with the copy, and writing one needs space.
+        let mut flags = FallocateFlags::KEEP_SIZE;
+        if fstatfs(file).is_ok_and(|stat| name_of(&stat) == Some("xfs")) {
+            flags |= FallocateFlags::UNSHARE_RANGE;
+        }
+        Ok(fallocate(file, flags, range.start, len)?)
     }
 
     fn open_uncached(&self, file: &File) -> Option<File> {

@@ -158,10 +158,7 @@ impl<'a> Selection<'a> {
 
 /// The size of the copy of a partition that is moving here, and how far it is behind.
 async fn size_of_copy(partition: &Partition, copy: &Move) -> DescribeLogDirsPartition {
-    let log_end = partition
-        .state
-        .with(|state| state.view().log_end_offset.offset())
-        .await;
+    let log_end = partition.view().await.log_end_offset.offset();
 
     DescribeLogDirsPartition {
         partition_index: partition.name.partition.get(),

@@ -131,7 +131,7 @@ async fn append(
     }
 
     let raised = partition.raise_start_in_epoch(epoch, start.min(end)).await;
-    raised.map_err(|reason| Refused::because(ErrorCode::NotLeaderOrFollower, reason))
+    raised.map_err(|error| Refused::because(ErrorCode::NotLeaderOrFollower, error.to_string()))
 }
 
 fn batches_of(data: &PartitionProduceData) -> Result<Vec<Batch>, Refused> {

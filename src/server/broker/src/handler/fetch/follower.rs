@@ -10,7 +10,7 @@ use crate::fetch::ahead_tags;
 use crate::fetch::session_partitions::PartitionFetch;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
-use crate::replication::leader::FollowerRequest;
+use crate::partition::leader::FollowerRequest;
 
 /// Lower than the epoch of any registration.
 const NOT_REGISTERED: BrokerEpoch = BrokerEpoch(0);

@@ -30,6 +30,7 @@ use crate::broker::Broker;
 use crate::fetch::purgatory::Expired;
 use crate::handler::leader_hints;
 use crate::partition::Partition;
+use crate::partition::refusal::Refusal;
 use crate::partition::refused::Refused;
 use crate::partition::traffic::Count;
 use crate::partition::verifications::Verification;
@@ -51,11 +52,8 @@ const OWN_SYNC_WAIT_MAX: Duration = Duration::from_secs(300);
 /// The first version that allows zstd (KIP-110).
 const ZSTD_SINCE: i16 = 7;
 
-const NO_RECORDS: &str = "The request holds no records for the partition: they are null.";
-const INTERNAL: &str = "Records of internal topics are written by the brokers, not by clients.";
 /// The client id that can write to internal topics, as in Kafka.
 const ADMIN_CLIENT: &str = "__admin_client";
-const ACKS: &str = "acks is one of 0, 1 and -1 (all).";
 
 /// How records are appended.
 struct AppendRules<'a> {
@@ -170,7 +168,7 @@ async fn append_all(
                 Err(refused) => Err(refused),
                 // Invalid `acks` are reported first, by `validate`.
                 Ok(_) if acks.is_ok() && reserved.is_some_and(|topic| has(topic, data.index)) => {
-                    Err(Refused::because(ErrorCode::InvalidTopicException, INTERNAL))
+                    Err(Refusal::InternalTopic.into())
                 }
                 Ok(verification) => {
                     let rules = AppendRules {
@@ -234,7 +232,7 @@ pub(super) fn timeout_of(produce: &ProduceRequest) -> Duration {
 
 pub(super) fn records_of(data: &PartitionProduceData) -> Result<Bytes, Refused> {
     let records = data.records.clone().and_then(Records::into_bytes);
-    records.ok_or_else(|| Refused::because(ErrorCode::InvalidRecord, NO_RECORDS))
+    records.ok_or_else(|| Refusal::NoRecords.into())
 }
 
 async fn validate(
@@ -250,26 +248,29 @@ async fn validate(
     }: AppendRules<'_>,
     budget: &mut WorkBudget,
 ) -> Result<Validated, Refused> {
-    let topic = topic?;
-    let partition = snapshot.online(topic, data.index)?;
+    let topic = topic.map_err(Refusal::NoAccess)?;
+    let partition = snapshot
+        .online(topic, data.index)
+        .map_err(Refusal::NoAccess)?;
     let settings = snapshot.settings_of(topic);
     let records = records_of(data)?;
     let rules = settings.produce_rules(broker.runtime.clock.wall(), request.version >= ZSTD_SINCE);
 
     // the topic first and then the batch's form, as in Kafka
     let Ok(acks) = acks else {
-        check_form(records, &rules)?;
-        return Err(Refused::because(ErrorCode::InvalidRequiredAcks, ACKS));
+        check_form(records, &rules).map_err(Refusal::InvalidBatch)?;
+        return Err(Refusal::InvalidAcks.into());
     };
 
     let bytes = records.len();
     partition.traffic.add(Count::Produces, 1);
 
     let checked = async {
-        let batches = broker.validators.validate(records, rules, budget).await?;
+        let validated = broker.validators.validate(records, rules, budget).await;
+        let batches = validated.map_err(Refusal::InvalidBatch)?;
         let is_transactional = |batch: &Batch| batch.header.attributes.is_transactional();
         if !has_transaction && batches.iter().any(is_transactional) {
-            return Err(ErrorCode::TransactionalIdAuthorizationFailed.into());
+            return Err(Refusal::NoTransactionalId.into());
         }
 
         broker
@@ -380,7 +381,8 @@ mod tests {
         let rejected =
             records_of(&PartitionProduceData::default()).expect_err("there are no records");
         assert_eq!(rejected.code, ErrorCode::InvalidRecord);
-        assert_eq!(rejected.message(), Some(Str::from(NO_RECORDS)));
+        let why = "The request holds no records for the partition: they are null.";
+        assert_eq!(rejected.message(), Some(Str::from(why)));
     }
 
     #[test]

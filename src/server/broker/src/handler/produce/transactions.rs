@@ -18,6 +18,7 @@ use milena_wire::{Records, Str, TOPIC_IDS_SINCE};
 
 use crate::broker::Broker;
 use crate::partition::Partition;
+use crate::partition::refusal::Refusal;
 use crate::partition::refused::Refused;
 use crate::partition::verifications::{TransactionalBatch, Verification};
 use crate::snapshot::Snapshot;
@@ -26,9 +27,6 @@ use crate::snapshot::Snapshot;
 const ABORTABLE_SINCE: i16 = 11;
 /// The first version in which the broker adds the partitions to the transaction.
 const ADDS_PARTITIONS_SINCE: i16 = 12;
-
-const NOT_ADDED: &str = "Partition was not added to the transaction";
-const SEVERAL_PRODUCERS: &str = "Transactional records contained more than one producer ID";
 
 /// The place of a partition in the request: the indexes of its topic and its partition.
 type Place = (usize, usize);
@@ -116,9 +114,7 @@ pub(super) async fn verify(
             let batch_producer = (batch.producer_id, batch.epoch);
             let first_producer = *producer.get_or_insert(batch_producer);
             if batch_producer != first_producer {
-                let refused =
-                    Refused::because(ErrorCode::InvalidProducerIdMapping, SEVERAL_PRODUCERS);
-                verified.insert(place, Err(refused));
+                verified.insert(place, Err(Refusal::SeveralProducers.into()));
                 continue;
             }
 
@@ -239,33 +235,24 @@ fn codes_of(result: &AddPartitionsToTxnResult) -> BTreeMap<(Str, i32), ErrorCode
     codes
 }
 
-/// The coordinator's verdict as producers know it. They retry `NOT_ENOUGH_REPLICAS` without asking
-/// for new metadata.
+/// The coordinator's verdict as producers know it.
 fn verdict(code: ErrorCode, version: i16) -> Result<(), Refused> {
     sometimes!("a partition was not verified", code.is_error());
-    Err(match code {
+    let refusal = match code {
         ErrorCode::None => return Ok(()),
-        ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch.into(),
-        ErrorCode::TransactionAbortable if version >= ABORTABLE_SINCE => {
-            Refused::because(code, NOT_ADDED)
-        }
+        ErrorCode::ProducerFenced => Refusal::FencedProducer,
+        ErrorCode::TransactionAbortable if version >= ABORTABLE_SINCE => Refusal::NotAdded(code),
         ErrorCode::TransactionAbortable | ErrorCode::InvalidTxnState => {
-            Refused::because(ErrorCode::InvalidTxnState, NOT_ADDED)
+            Refusal::NotAdded(ErrorCode::InvalidTxnState)
         }
         ErrorCode::ConcurrentTransactions
         | ErrorCode::NetworkException
         | ErrorCode::CoordinatorLoadInProgress
         | ErrorCode::CoordinatorNotAvailable
-        | ErrorCode::NotCoordinator => {
-            let reason = format!(
-                "Unable to verify the partition has been added to the transaction. Underlying \
-                 error: {}",
-                code.name()
-            );
-            Refused::because(ErrorCode::NotEnoughReplicas, reason)
-        }
-        code => code.into(),
-    })
+        | ErrorCode::NotCoordinator => Refusal::CoordinatorAway(code),
+        code => Refusal::Unverified(code),
+    };
+    Err(refusal.into())
 }
 
 #[cfg(test)]

@@ -96,7 +96,7 @@ async fn producers(
     let known = partition
         .producers(|all| all.entries().map(|(id, entry)| state(id, entry)).collect())
         .await;
-    known.ok_or((ErrorCode::NotLeaderOrFollower, None))
+    known.map_err(|unavailable| (unavailable.into(), None))
 }
 
 fn state(id: ProducerId, entry: &ProducerEntry) -> ProducerState {

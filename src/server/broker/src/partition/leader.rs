@@ -8,17 +8,14 @@ use bytes::Bytes;
 use milena_log::ReadError;
 use milena_probe::sometimes;
 use milena_replica::{Altered, EpochEnd, Event, FollowerFetch, divergence, epoch_end_for_eligible};
-use milena_runtime::{Lane, Runtime};
 use milena_types::{
     BrokerEpoch, ErrorCode, HighWatermark, LeaderEpoch, LogEndOffset, LogStartOffset, NodeId,
     Offset, PartitionEpoch,
 };
 
-use crate::metadata_view::MetadataView;
 use crate::partition::follower_cache::CachedBatches;
 use crate::partition::read::Readable;
 use crate::partition::{Partition, State};
-use crate::snapshot::Hosted;
 
 /// The fetch of a follower for one partition.
 #[derive(Clone, Copy, Debug)]
@@ -136,14 +133,14 @@ impl Partition {
                 "a follower's fetch could not be read"
             );
             match &error {
-                ReadError::Corrupt { .. } => {
-                    self.state.with_now(|state| state.repair.follower_blocked())
-                }
+                ReadError::Corrupt { .. } => self
+                    .state
+                    .with_now(|state| state.condition.repair.follower_blocked()),
                 ReadError::Io(error) => {
                     self.note_read_error(error);
                     self.state.with_now(|state| {
-                        if state.is_unreadable() {
-                            state.repair.follower_blocked();
+                        if state.condition.is_unreadable() {
+                            state.condition.repair.follower_blocked();
                         }
                     });
                 }
@@ -311,7 +308,8 @@ impl Partition {
             .await;
     }
 
-    async fn check_follower_lag(&self) {
+    /// Asks the core to remove the followers from the ISR that are too far behind.
+    pub(crate) async fn check_follower_lag(&self) {
         self.state
             .with(|state| {
                 let leadership = state.replica.leadership();
@@ -321,29 +319,4 @@ impl Partition {
             })
             .await;
     }
-}
-
-/// Lets the leaders on this node check at regular intervals whether followers are too far behind
-/// for the ISR, as often as Kafka does.
-pub(crate) fn start_lag_checks(runtime: &Runtime, metadata: &MetadataView, lag_time_max: Duration) {
-    let timer = runtime.clone();
-    let metadata = metadata.clone();
-    let interval = (lag_time_max / 2).max(Duration::from_millis(1));
-    runtime.spawn(Lane::Data, "isr-expiration", async move {
-        loop {
-            let began = timer.clock.now();
-            timer.sleep(interval).await;
-
-            // While this process was paused, no follower could fetch from it.
-            if timer.clock.now().since(began) > interval * 3 / 2 {
-                timer.sleep(interval).await;
-            }
-
-            for hosted in metadata.snapshot().await.hosted.values() {
-                if let Hosted::Online(partition) = hosted {
-                    partition.check_follower_lag().await;
-                }
-            }
-        }
-    });
 }
