@@ -975,8 +975,7 @@ impl SimFile {
             None
         };
 
-        // A device cannot keep one piece and lose an earlier one in the same sector, so a `CrashDisk`
-        // joins them. Clusters are harsher than that, because saved plans rely on a draw for each piece.
+        // Clusters keep the pieces apart, because saved plans rely on a draw for each piece.
         let pieces = match volume.script {
             Some(_) => &[Bytes::from(pieces.concat())],
             None => pieces,
@@ -990,6 +989,7 @@ impl SimFile {
                 volume.stats.enospc += u64::from(error.raw_os_error() == Some(ENOSPC));
                 return Err(error);
             }
+            volume.join_first_sector(self.ino, offset);
 
             left -= part.len() as u64;
             at += part.len() as u64;

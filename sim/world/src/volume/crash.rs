@@ -167,6 +167,7 @@ impl Volume {
                 if self.write(begun.ino, at, &part, None).is_err() {
                     break; // the disk is full: the rest was not written either
                 }
+                self.join_first_sector(begun.ino, begun.at);
                 at += part.len() as u64;
             }
         }

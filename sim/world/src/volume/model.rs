@@ -473,6 +473,28 @@ impl Volume {
         Ok(())
     }
 
+    /// The last write to `ino` was one piece of a call that began at `call_at`. A device cannot keep
+    /// that piece and lose an earlier one in the same sector, so the piece now includes those bytes.
+    pub(crate) fn join_first_sector(&mut self, ino: Ino, call_at: u64) {
+        let Some(file) = self.file_mut(ino) else {
+            return;
+        };
+        let Some(Change::Write {
+            at,
+            data,
+            lands: None,
+        }) = file.dirty.last_mut().map(|dirty| &mut dirty.change)
+        else {
+            return;
+        };
+
+        let from = (*at - *at % SECTOR).max(call_at as usize);
+        if from < *at && !data.is_empty() {
+            *data = Bytes::copy_from_slice(&file.cache[from..*at + data.len()]);
+            *at = from;
+        }
+    }
+
     pub(crate) fn reserve(&mut self, ino: Ino, end: u64) -> io::Result<()> {
         let free = self.free();
         let file = self.file_mut(ino).ok_or_else(|| errno(EIO))?;

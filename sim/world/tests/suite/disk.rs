@@ -118,6 +118,21 @@ fn a_power_loss_affects_unsynced_data_only() {
 }
 
 #[test]
+fn no_piece_of_a_write_survives_without_the_earlier_ones_in_its_sector() {
+    let kept_bytes = outcomes(120, async |rig: Rig| {
+        let file = rig.create("f").await;
+        let pieces = [vec![1; 16].into(), vec![2; 100].into()];
+        file.write_at(0, &pieces).await.unwrap();
+
+        rig.node.power_loss();
+        let after = rig.control.contents("f").unwrap();
+        (count(&after, 1), count(&after, 2))
+    });
+
+    assert_eq!(kept_bytes, BTreeSet::from([(0, 0), (16, 0), (16, 100)]));
+}
+
+#[test]
 fn a_kill_loses_no_written_data_and_ends_the_mount() {
     simulate(1, async |rig| {
         let file = rig.disk.open("f", Open::New).await.unwrap();
