@@ -403,6 +403,33 @@ fn records_that_a_changed_log_lacks_are_kept() {
 }
 
 #[test]
+fn the_records_of_a_missing_segment_are_kept_unless_they_are_below_the_log_start() {
+    for is_below_start in [false, true] {
+        let story = Story::new(ROOMY);
+        let mut log = story.busy_log(DIR);
+        let before = story.disk.contents(SEGMENT).unwrap().len();
+        story.commit(&mut log, "apple");
+        let apple = story.disk.contents(SEGMENT).unwrap().split_off(before);
+
+        let next_segment = log.log_end_offset().offset();
+        log.set_config(LogConfig {
+            segment_bytes: (before + apple.len()) as u32,
+            ..LogConfig::DEFAULT
+        });
+        story.commit(&mut log, "pear");
+        if is_below_start {
+            block_on(log.raise_start(next_segment, next_segment)).unwrap();
+        }
+
+        story.disk.power_loss_losing_all();
+        story.disk.vanish(SEGMENT);
+        let story = story.after_power_loss();
+        let is_kept = story.kept().iter().any(|kept| kept.ends_with(&apple));
+        assert_eq!(is_kept, !is_below_start);
+    }
+}
+
+#[test]
 fn the_guard_against_kafka_stays_until_the_log_is_synced() {
     let has_guard = |story: &Story| story.disk.contents(&format!("{DIR}/{GUARD}")).is_some();
     let story = Story::new(ROOMY);

@@ -13,8 +13,9 @@ use super::absent::{self, Whereabouts};
 use super::bypassed::{Cause, MissingBatches};
 use super::format::{BLOCK, Cursor, Entry, FIRST_GROUP, GROUP_HEAD_LEN, GroupHead, decode_group};
 use super::marker;
+use crate::files::checkpoint::{decode_offsets, read_bytes};
 use crate::files::partition_metadata;
-use crate::names::{SegmentFile, base_of, join, segment_file};
+use crate::names::{LOG_STARTS, REMOTE_PART, SegmentFile, base_of, join, segment_file};
 use crate::{LogError, RecoveryPoints};
 
 /// The size of the reads that search the whole file.
@@ -104,6 +105,8 @@ struct NamedLog {
     files: BTreeSet<String>,
     /// `None` if it is unknown. Then the log will not open, and the marker alone decides.
     topic_id: Option<TopicId>,
+    /// Its log start offset. The records below it were deleted on purpose.
+    start: Offset,
     /// The segments that must be synced, by base offset.
     segments: BTreeMap<Offset, Arc<dyn File>>,
     missing: MissingBatches,
@@ -113,6 +116,8 @@ struct NamedLog {
 #[derive(Default)]
 struct AbsentLog {
     entries: Vec<Entry>,
+    /// Its log start offset, unless that line of the checkpoint has moved with it.
+    start: Offset,
     /// The number of groups up to the one with its last entry.
     groups: u64,
 }
@@ -128,11 +133,12 @@ pub(super) async fn replay(
     let mut logs: BTreeMap<String, NamedLog> = BTreeMap::new();
     let mut absent: BTreeMap<String, AbsentLog> = BTreeMap::new();
     let mut bytes = 0;
+    let start_of = |dir: &str| points.log_starts().get(dir).unwrap_or_default();
     while let Some(entries) = groups.next().await? {
         for entry in entries {
             if !logs.contains_key(&entry.dir)
                 && !absent.contains_key(&entry.dir)
-                && let Some(log) = NamedLog::read(disk, &entry.dir).await?
+                && let Some(log) = NamedLog::read(disk, &entry.dir, start_of(&entry.dir)).await?
             {
                 logs.insert(entry.dir.clone(), log);
             }
@@ -142,6 +148,7 @@ pub(super) async fn replay(
                 bytes += log.take(disk, entry, is_unsynced).await?;
             } else {
                 let log = absent.entry(entry.dir.clone()).or_default();
+                log.start = start_of(&entry.dir);
                 log.groups = groups.next.sequence;
                 log.entries.extend(is_unsynced.then_some(entry));
             }
@@ -201,7 +208,7 @@ async fn follow(
             return Ok(false);
         }
         // The error of another disk must not cost this one its start.
-        Whereabouts::MovedTo(other) => match replay_on(&other, dir, entries, run).await {
+        Whereabouts::MovedTo(other) => match replay_on(&other, dir, log, run).await {
             Ok(lacks_records) => return Ok(lacks_records),
             Err(error) => {
                 tracing::warn!(directory = other.path(), log = dir, %error, "the journal could not be replayed there");
@@ -219,14 +226,23 @@ async fn follow(
     missing.keep(disk, dir, run, Cause::Away).await
 }
 
-/// Replays `entries` into the log in `dir` of another `disk`, durably. Returns whether it lacks records.
+/// Replays the entries of `moved` into `dir` of another `disk`, durably. Returns whether the log lacks
+/// records.
 async fn replay_on(
     disk: &Arc<dyn Disk>,
     dir: &str,
-    entries: &[Entry],
+    moved: &AbsentLog,
     run: u64,
 ) -> io::Result<bool> {
-    let found = NamedLog::read(disk, dir).await?;
+    // That directory deals with a damaged checkpoint when it is opened.
+    let checkpoint = read_bytes(disk, LOG_STARTS).await?.unwrap_or_default();
+    let starts = decode_offsets(&String::from_utf8_lossy(&checkpoint)).unwrap_or_default();
+    let start = moved
+        .start
+        .max(starts.get(dir).copied().unwrap_or_default());
+
+    let entries = &moved.entries;
+    let found = NamedLog::read(disk, dir, start).await?;
     let mut log = found.ok_or(io::ErrorKind::NotFound)?;
     // Only some files may have been moved, or the log was opened there without this journal.
     let is_unmarked = !log.files.iter().any(|name| marker::is_marker_file(name));
@@ -253,7 +269,7 @@ async fn sync_all(disk: &Arc<dyn Disk>, segments: &[Arc<dyn File>]) -> io::Resul
 
 impl NamedLog {
     /// `None` if there is no such folder, or if its files have been taken out.
-    async fn read(disk: &Arc<dyn Disk>, dir: &str) -> io::Result<Option<NamedLog>> {
+    async fn read(disk: &Arc<dyn Disk>, dir: &str, start: Offset) -> io::Result<Option<NamedLog>> {
         let entries = match disk.list(dir).await {
             Ok(entries) if entries.is_empty() => return Ok(None),
             Ok(entries) => entries,
@@ -270,6 +286,7 @@ impl NamedLog {
         Ok(Some(NamedLog {
             files: entries.into_iter().map(|entry| entry.name).collect(),
             topic_id,
+            start,
             ..NamedLog::default()
         }))
     }
@@ -313,11 +330,7 @@ impl NamedLog {
         entry: &Entry,
         is_unsynced: bool,
     ) -> io::Result<()> {
-        let first_segment = self
-            .files
-            .iter()
-            .find_map(|name| base_of(name, SegmentFile::Log));
-        if first_segment.is_some_and(|first| first >= entry.place.end) {
+        if self.precedes_all_segments(entry) {
             return Ok(());
         }
 
@@ -350,6 +363,19 @@ impl NamedLog {
             && self.missing.is_empty()
     }
 
+    fn precedes_all_segments(&self, entry: &Entry) -> bool {
+        let mut names = self.files.iter();
+        let first_segment = names.find_map(|name| base_of(name, SegmentFile::Log));
+        first_segment.is_some_and(|first| first >= entry.place.end)
+    }
+
+    /// Whether the node itself has deleted the segment of `entry`. It raises the log start first,
+    /// except where it drops the oldest segments of a tiered log because the store has them.
+    fn has_deleted(&self, entry: &Entry) -> bool {
+        entry.place.end <= self.start
+            || (self.files.contains(REMOTE_PART) && self.precedes_all_segments(entry))
+    }
+
     fn last_segment(&self) -> Option<Offset> {
         let names = self.files.iter();
         names
@@ -367,10 +393,9 @@ impl NamedLog {
             return Ok(0);
         }
 
-        // Retention has deleted the segment. It always leaves a later one, and an operator may not.
         let name = segment_file(place.segment, SegmentFile::Log);
         if !self.files.contains(&name) {
-            if self.last_segment().is_none_or(|last| last < place.segment) {
+            if !self.has_deleted(&entry) {
                 self.missing.compare(&entry, None).await?;
             }
             return Ok(0);
