@@ -45,6 +45,7 @@ use milena_world::{Ratio, Salt, Stream, WINDOW};
 
 use crate::fault::disk::{folders, lost_journal, replaced_disk, rot_vouched};
 use crate::fault::{Chance, FAMILIES, Family, FaultSchedule};
+use crate::plan::act::INTERRUPT_UPKEEP;
 use crate::plan::journal::{BYTES, ENABLE};
 use crate::plan::{
     Act, Args, Codec, DataLoss, Fault, Last, Made, Mode, Plan, Producer, Reader, ReaderKind, Topic,
@@ -306,7 +307,8 @@ fn draw_of(
     );
     let (disks, mut faults) = disks(seed, nodes, faults);
     faults.retain(|fault| fault.is_possible(nodes));
-    scrubbing(seed, &mut knobs, &faults);
+    let acts = acts(seed, safety_ms, clients, subject);
+    scrubbing(seed, &mut knobs, &faults, &acts);
 
     let yields: &[u64] = match scale {
         Some(_) => &[0, 0, 5, 5, 25],
@@ -332,7 +334,7 @@ fn draw_of(
         topics,
         producers,
         readers,
-        acts: acts(seed, safety_ms, clients, subject),
+        acts,
         faults,
         last: Last::ALL[chance.below(Last::ALL.len() as u64) as usize],
     };
@@ -530,7 +532,21 @@ fn journal(seed: u64, knobs: &mut [Args]) {
 
 /// Switches the scrubber off in most seeds in which it can find nothing. It reads every segment
 /// after every start, which would take an eighth of a campaign. It has its own random stream.
-fn scrubbing(seed: u64, knobs: &mut [Args], faults: &[Fault]) {
+fn scrubbing(seed: u64, knobs: &mut [Args], faults: &[Fault], acts: &[Act]) {
+    let waits_for_scrubber = |act: &Act| {
+        act.kind == INTERRUPT_UPKEEP
+            && act
+                .args
+                .iter()
+                .any(|argument| argument == ("task", "scrub"))
+    };
+    if acts.iter().any(waits_for_scrubber) {
+        for knobs in knobs {
+            *knobs = std::mem::take(knobs).with(SCRUB, 1_000);
+        }
+        return;
+    }
+
     let may_find_damage = faults
         .iter()
         .any(|fault| fault.data_loss() >= DataLoss::Corruption || fault.kind == "tamper");

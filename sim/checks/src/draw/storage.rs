@@ -21,6 +21,7 @@ pub(super) const SUBJECT: Subject = Subject {
         "compact",
         "delete-cleaned",
         "delete-records",
+        "interrupt-upkeep",
         "move-directory",
         "recreate-topic",
         "search-by-time",

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::topics::{GROUPS, PlanPartition, RECREATED_TOPICS};
+use super::topics::{GROUPS, INTERRUPTED, PlanPartition, RECREATED_TOPICS};
 use super::typed::Argument;
 use super::{Args, Plan};
 
@@ -27,6 +27,8 @@ pub const HEARTBEATS: &str = "heartbeats";
 pub const MONITOR: &str = "monitor";
 /// The operation that moves replicas to other log directories.
 pub const MOVE_DIRECTORY: &str = "move-directory";
+/// The operation that deletes or moves a log while a background task works on it.
+pub const INTERRUPT_UPKEEP: &str = "interrupt-upkeep";
 /// The operation that moves the replicas of transactions, queues and coordinators.
 pub const MOVE_REPLICA: &str = "move-replica";
 /// The operation that moves partitions to other brokers.
@@ -96,6 +98,9 @@ impl Plan {
             {
                 moved.insert(partition.to_string());
             }
+            if act.kind == INTERRUPT_UPKEEP && self.disks > 1 {
+                moved.insert(INTERRUPTED.to_string());
+            }
         }
 
         if self.moves_coordinators() {
@@ -134,6 +139,14 @@ impl Plan {
 
 /// The partition that `act` creates repeatedly, if it does, and whether it is compacted.
 pub fn reborn(act: &Act) -> Option<(PlanPartition, bool)> {
+    if act.kind == INTERRUPT_UPKEEP {
+        return Some((
+            INTERRUPTED,
+            act.args
+                .iter()
+                .any(|argument| argument == ("task", "clean")),
+        ));
+    }
     if act.kind != RECREATE_TOPIC {
         return None;
     }

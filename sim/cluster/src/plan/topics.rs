@@ -24,6 +24,11 @@ pub const RECREATED_TOPICS: u16 = 3_000;
 pub const CLEANED_TOPICS: u16 = RECREATED_TOPICS + 100;
 /// The most of these topics.
 pub const CLEANED_TOPICS_MAX: u16 = 3;
+/// The partition that is deleted or moved while a background task works on it.
+pub const INTERRUPTED: PlanPartition = PlanPartition {
+    topic: RECREATED_TOPICS + 200,
+    partition: 0,
+};
 /// The topic with narrow limits, whose clients provoke errors and add partitions.
 pub const STRICT: PlanPartition = PlanPartition {
     topic: 5_300,

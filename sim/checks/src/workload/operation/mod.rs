@@ -122,6 +122,7 @@ static TABLE: &[&Operation] = &[
     &group::group_member::OPERATION,
     &steps::stories::HEARTBEATS,
     &incident::OPERATION,
+    &topic::interrupt_upkeep::OPERATION,
     &transaction::late_requests::OPERATION,
     &connection::malformed::OPERATION,
     &connection::monitor::OPERATION,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use milena_log::{Log, LogConfig, LogError, LogFolder, LogView};
+use milena_probe::sometimes;
 use milena_runtime::sync::MutexGuard;
 
 use crate::log_directories::log_directory::LogDirectory;
@@ -27,6 +28,10 @@ pub(crate) struct Paused<'a> {
 impl Partition {
     /// Waits until no cleaning runs, and keeps the next one away.
     pub(crate) async fn begin_move(&self) -> Result<Original<'_>, Unavailable> {
+        sometimes!(
+            "a move waited for a cleaning",
+            self.try_turn_at_files().is_none()
+        );
         let turn = self.maintenance.lock().await;
         let log = self.for_upkeep().await?;
         Ok(Original {

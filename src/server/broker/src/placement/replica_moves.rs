@@ -14,15 +14,18 @@
 //! tiered log begins anew, because the original may have changed below its end.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_log::{Log, LogConfig, LogError, LogView, copied, deletion, names};
+use milena_log::{
+    AppendError, Log, LogConfig, LogError, LogView, ReadError, SyncFailed, copied, deletion, names,
+};
 use milena_machine::exponential_backoff;
 use milena_probe::sometimes;
 use milena_runtime::sync::{Mutex, Notify};
-use milena_runtime::{Lane, Runtime, Shared};
-use milena_types::{DirectoryId, Instant, LeaderEpoch, Offset, TopicIdPartition};
+use milena_runtime::{Lane, Runtime, Shared, io};
+use milena_types::{DirectoryId, Instant, LeaderEpoch, LogEndOffset, Offset, TopicIdPartition};
 
 use crate::log_directories::LogDirectories;
 use crate::log_directories::log_directory::LogDirectory;
@@ -201,6 +204,34 @@ impl ReplicaMoves {
     }
 }
 
+/// Why an attempt to move a replica has failed. It is tried again.
+#[derive(Debug, thiserror::Error)]
+enum MoveError {
+    #[error("`{path}` has no room for its {size} bytes")]
+    NoRoom { path: String, size: u64 },
+    #[error("its set-aside files cannot be kept: {0}")]
+    AsideFiles(io::Error),
+    #[error("the log was truncated meanwhile")]
+    Truncated,
+    #[error("the log has no producer snapshot at {0}")]
+    NoSnapshot(Offset),
+    #[error("the copy ends at {copy}, and not at {original}")]
+    OtherEnd {
+        copy: LogEndOffset,
+        original: LogEndOffset,
+    },
+    #[error(transparent)]
+    Sync(#[from] SyncFailed),
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    #[error(transparent)]
+    Append(#[from] AppendError),
+    #[error(transparent)]
+    Log(#[from] LogError),
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
 /// The result of an attempt to switch to the copy.
 enum Switch {
     /// The move has ended.
@@ -312,12 +343,12 @@ impl ReplicaMover {
         None
     }
 
-    async fn retry_later(&self, id: TopicIdPartition, failed: Move, reason: &str) {
+    async fn retry_later(&self, id: TopicIdPartition, failed: Move, reason: &MoveError) {
         sometimes!("a replica could not be copied to another directory");
         if failed.failures + 1 >= FAILURES_MAX {
             tracing::error!(
                 ?id,
-                reason,
+                %reason,
                 "a replica stays in its log directory: copying it to another one failed again and \
                  again"
             );
@@ -326,7 +357,7 @@ impl ReplicaMover {
 
         tracing::warn!(
             ?id,
-            reason,
+            %reason,
             "a replica is not in the other log directory yet; trying again"
         );
 
@@ -342,7 +373,7 @@ impl ReplicaMover {
 
     /// Moves the replica `id` to the directory `to`. It also succeeds if there is nothing to move
     /// any more.
-    async fn copy(&self, id: TopicIdPartition, to: DirectoryId) -> Result<(), String> {
+    async fn copy(&self, id: TopicIdPartition, to: DirectoryId) -> Result<(), MoveError> {
         let hosted = self.metadata.snapshot().await.hosted.get(&id).cloned();
         let partition = match hosted {
             Some(Hosted::Online(partition)) => partition,
@@ -359,10 +390,7 @@ impl ReplicaMover {
         let original = match partition.begin_move().await {
             Ok(original) => original,
             Err(reason) => {
-                tracing::warn!(
-                    partition = %partition.name,
-                    "a move to another log directory is cancelled: {reason}"
-                );
+                warn_of_cancelling(&partition, reason);
                 return Ok(());
             }
         };
@@ -373,10 +401,7 @@ impl ReplicaMover {
             .find(|directory| directory.id() == to)
             .cloned();
         let Some(destination) = destination else {
-            tracing::warn!(
-                partition = %partition.name,
-                "a move to another log directory is cancelled: that directory is not online"
-            );
+            warn_of_cancelling(&partition, "that directory is not online");
             return Ok(());
         };
         if from.id() == to || from.has_failed() {
@@ -388,9 +413,7 @@ impl ReplicaMover {
             Some(resumed) => resumed,
             None => {
                 check_space(&partition, &destination, 0).await?;
-                let created =
-                    LogCopy::create(&self.removal, &partition, from, destination, config).await;
-                created.map_err(|error| error.to_string())?
+                LogCopy::create(&self.removal, &partition, from, destination, config).await?
             }
         };
 
@@ -409,7 +432,7 @@ impl ReplicaMover {
         &self,
         copy: &mut LogCopy,
         original: &Original<'_>,
-    ) -> Result<(), String> {
+    ) -> Result<(), MoveError> {
         while self.catch_up(copy, original).await? {
             match self.switch(copy, original).await? {
                 Switch::Done => break,
@@ -423,7 +446,11 @@ impl ReplicaMover {
     }
 
     /// Copies until little is left. Returns false if the move was cancelled.
-    async fn catch_up(&self, copy: &mut LogCopy, original: &Original<'_>) -> Result<bool, String> {
+    async fn catch_up(
+        &self,
+        copy: &mut LogCopy,
+        original: &Original<'_>,
+    ) -> Result<bool, MoveError> {
         let partition = original.partition;
         let throttle = &partition.services.throttles.directories;
         loop {
@@ -484,12 +511,19 @@ impl ReplicaMover {
     }
 
     /// Replaces the log of `partition` with `copy`.
-    async fn switch(&self, copy: &mut LogCopy, original: &Original<'_>) -> Result<Switch, String> {
-        let text = |error: LogError| error.to_string();
-        let Ok(mut log) = original.pause().await else {
-            return Ok(Switch::Done);
-        };
+    async fn switch(
+        &self,
+        copy: &mut LogCopy,
+        original: &Original<'_>,
+    ) -> Result<Switch, MoveError> {
         let partition = original.partition;
+        let mut log = match original.pause().await {
+            Ok(log) => log,
+            Err(reason) => {
+                warn_of_cancelling(partition, reason);
+                return Ok(Switch::Done);
+            }
+        };
         let from = partition.directory();
 
         let view = log.view();
@@ -507,7 +541,7 @@ impl ReplicaMover {
         match self.removal.keep_aside_files(from, &dir).await {
             Ok(()) => {}
             Err(error) if milena_log::is_no_space(&error) => {
-                return Err(format!("its set-aside files cannot be kept: {error}"));
+                return Err(MoveError::AsideFiles(error));
             }
             Err(error) => {
                 from.fail(&format!("{dir}: {error}"));
@@ -520,23 +554,19 @@ impl ReplicaMover {
         let mut new = copy.log.take().expect("it is open");
 
         // Records that were deleted meanwhile must not be served again.
-        new.raise_start(start.offset(), end.offset())
-            .await
-            .map_err(text)?;
+        new.raise_start(start.offset(), end.offset()).await?;
         if (new.log_start_offset(), new.log_end_offset()) != (start, end) {
-            return Err(format!(
-                "the copy ends at {}, and not at {end}",
-                new.log_end_offset()
-            ));
+            return Err(MoveError::OtherEnd {
+                copy: new.log_end_offset(),
+                original: end,
+            });
         }
-        new.close().await.map_err(text)?;
+        new.close().await?;
 
         let disk = copy.destination.disk();
         let points = copy.destination.points();
         let cleaned = from.points().cleaned().get(&dir);
-        let synced = deletion::prepare_rename(points, &copy.name, &dir, cleaned)
-            .await
-            .map_err(text)?;
+        let synced = deletion::prepare_rename(points, &copy.name, &dir, cleaned).await?;
 
         // from here on a start can use the copy, so nothing may be appended to the original any
         // more
@@ -574,23 +604,25 @@ impl ReplicaMover {
     }
 }
 
+fn warn_of_cancelling(partition: &Partition, reason: impl Display) {
+    tracing::warn!(
+        partition = %partition.name,
+        "a move to another log directory is cancelled: {reason}"
+    );
+}
+
 /// Fails if the destination does not have more free space than the log needs.
 async fn check_space(
     partition: &Partition,
     destination: &LogDirectory,
     copied_bytes: u64,
-) -> Result<(), String> {
+) -> Result<(), MoveError> {
     let size = partition.view().await.bytes();
-    let free = destination
-        .disk()
-        .space()
-        .await
-        .map_err(|error| error.to_string())?
-        .free;
+    let free = destination.disk().space().await?.free;
 
     if free <= size.saturating_sub(copied_bytes) || destination.points().reserve().is_released() {
-        let path = destination.disk().path();
-        return Err(format!("`{path}` has no room for its {size} bytes"));
+        let path = destination.disk().path().to_owned();
+        return Err(MoveError::NoRoom { path, size });
     }
     Ok(())
 }
@@ -640,19 +672,22 @@ impl LogCopy {
     }
 
     /// Copies some records from `view`.
-    async fn append(&mut self, view: &LogView, original: &Original<'_>) -> Result<Copied, String> {
-        let text = |error: LogError| error.to_string();
+    async fn append(
+        &mut self,
+        view: &LogView,
+        original: &Original<'_>,
+    ) -> Result<Copied, MoveError> {
         let log = self.log.as_mut().expect("the copy is open");
         if !is_prefix(log, view) {
             sometimes!("a log was cut while it was copied");
-            return Err("the log was truncated meanwhile".to_owned());
+            return Err(MoveError::Truncated);
         }
 
         let start = view.log_start_offset.offset();
         if view.local_start() > start.max(log.log_end_offset().offset()) {
             restart_after_remote_part(log, view, original).await?;
         } else if start > log.log_end_offset().offset() {
-            log.restart_at(start).await.map_err(text)?;
+            log.restart_at(start).await?;
         }
 
         let from = log.log_end_offset().offset();
@@ -664,27 +699,22 @@ impl LogCopy {
             });
         }
 
-        let slice = view
-            .read(from, READ_BYTES, end, true)
-            .await
-            .map_err(|error| error.to_string())?;
-        let bytes = slice.bytes().await.map_err(|error| error.to_string())?;
+        let slice = view.read(from, READ_BYTES, end, true).await?;
+        let bytes = slice.bytes().await?;
         let len = bytes.len();
 
         let now = original.partition.runtime.clock.wall();
         let segment_bytes = log.config().segment_bytes as usize;
         let any_epoch = LeaderEpoch(i32::MAX);
-        let chunks = chunks(bytes, segment_bytes, any_epoch).map_err(|error| error.to_string())?;
+        let chunks = chunks(bytes, segment_bytes, any_epoch)?;
         for chunk in chunks {
-            log.append_as_follower(chunk, now)
-                .await
-                .map_err(|error| error.to_string())?;
+            log.append_as_follower(chunk, now).await?;
 
             if let Some(unsynced) = log.take_unsynced() {
                 let synced = self.destination.committer().commit(unsynced).await;
                 if let Err(error) = synced {
                     self.destination.fail(&format!("{}: {error}", self.name));
-                    return Err(error.to_string());
+                    return Err(error.into());
                 }
             }
         }
@@ -712,16 +742,15 @@ async fn restart_after_remote_part(
     copy: &mut Log,
     view: &LogView,
     original: &Original<'_>,
-) -> Result<(), String> {
+) -> Result<(), MoveError> {
     let at = view.local_start();
-    let stored = original.folder.stored_snapshot(at).await;
-    let stored = stored.map_err(|error| error.to_string())?;
-    let snapshot = stored.ok_or_else(|| format!("the log has no producer snapshot at {at}"))?;
+    let stored = original.folder.stored_snapshot(at).await?;
+    let snapshot = stored.ok_or(MoveError::NoSnapshot(at))?;
 
     let start = view.log_start_offset.offset();
     let now = original.partition.runtime.clock.wall();
     let restarted = copy.restart_from_tier(at, start, view.epochs().clone(), snapshot, now);
-    restarted.await.map_err(|error| error.to_string())
+    Ok(restarted.await?)
 }
 
 /// Whether `copy` is a prefix of the log in `view`: the newest epoch of the copy reaches as far

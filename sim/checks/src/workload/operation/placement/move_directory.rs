@@ -56,7 +56,7 @@ async fn run(context: RunContext, runtime: Runtime, args: MoveDirectoryArgs) {
 }
 
 /// Asks a node to move its replica of `tp`. The numbers of the node and the disk wrap around.
-pub(super) async fn move_log(
+pub(crate) async fn move_log(
     context: &RunContext,
     runtime: &Runtime,
     tp: PlanPartition,
