@@ -139,6 +139,16 @@ groups:
         annotations:
           summary: "Group {{ $labels.consumergroup }} makes no progress in {{ $labels.topic }}-{{ $labels.partition }}."
 
+      - alert: MilenaGroupLate
+        expr: milena_consumergroup_lag_seconds > 600
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Group {{ $labels.consumergroup }} has not read a record in {{ $labels.topic }}-{{ $labels.partition }}
+            that is {{ $value | humanizeDuration }} old.
+
       - alert: MilenaGroupRebalancing
         expr: changes(milena_consumergroup_epoch[5m]) > 3
         for: 15m

@@ -19,6 +19,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from confluent_kafka import Producer
 from harness.lab import Lab
 from harness.programs import as_root, milena
 from harness.waiting import until
@@ -152,6 +153,18 @@ class Proof:
 
         self.fires("MilenaConsumerGroupLag", consumergroup="late", topic="backlog")
         self.fires("MilenaGroupStalled", consumergroup="late", topic="backlog")
+
+        # The times of the rule are shortened, but not its limit. One group has left an old record unread, and one has read it.
+        producer = Producer({"bootstrap.servers": self.cluster.address("client1")})
+        self.cluster.milena("topic", "create", "dusty", "--partitions", "1")
+        producer.produce("dusty", "record", timestamp=int(1000 * (time.time() - 3600)))
+        expect("the records that are not written", producer.flush(60), 0)
+        self.cluster.milena("group", "reset", "done", "--topic", "dusty", "--to", "latest", "--execute")
+        self.cluster.milena("group", "reset", "stopped", "--topic", "dusty", "--to", "earliest", "--execute")
+        self.fires("MilenaGroupLate", consumergroup="stopped", topic="dusty")
+        expect("the age on an idle topic", self.prometheus.value('milena_consumergroup_lag_seconds{consumergroup="done"}'), 0)
+        expect("its alerts", self.prometheus.query('ALERTS{consumergroup="done"}'), [])
+
         expect("the lag", self.prometheus.value('kafka_consumergroup_lag{consumergroup="late"}'), 1500)
 
     def restless_group(self) -> None:

@@ -104,6 +104,7 @@ pub use fetch::session_reader::{FetchedPart, SessionReader};
 pub use groups::calls::PerGroup;
 pub use groups::description::{GroupDescription, GroupMember};
 pub use groups::lag::{GroupLag, Lag, PartitionLag};
+pub use groups::lag_time::LagTimes;
 pub use groups::offsets::{CommittedOffset, CommittedOffsets};
 pub use groups::share::{ShareOffset, ShareOffsets};
 pub use groups::{GroupFilter, GroupListing, GroupState, GroupType, MemberRef, UnknownName};

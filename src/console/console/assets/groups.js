@@ -3,7 +3,7 @@
 import { deleteGroupButton } from "./deletions.js";
 import { el, update } from "./dom.js";
 import { explanation } from "./explain.js";
-import { UNKNOWN, count, words } from "./format.js";
+import { UNKNOWN, count, duration, words } from "./format.js";
 import { badge, code, faint, figure, heading, link, section } from "./layout.js";
 import { list } from "./list.js";
 import { resetGroupButton, skipRecordButton } from "./offsets.js";
@@ -36,6 +36,7 @@ const PARTITION_COLUMNS = [
   { title: "Committed", class: "number wide", cell: committedOf },
   { title: "End offset", class: "number wide", cell: (partition) => count(partition.end) },
   { title: "Lag", class: "number", cell: lagOf },
+  { title: "Oldest unread", class: "number", cell: ageOf },
 ];
 
 export async function groupsPage(page) {
@@ -54,7 +55,7 @@ export async function groupPage(page) {
   const { name } = page.parameters;
   const status = el("span", { class: "status" });
   const figures = el("dl", { class: "figures card" });
-  const lag = new Plot("Lag in records");
+  const lag = new Plot("Lag over time", { showsLast: false });
   const members = new Table(MEMBER_COLUMNS);
   const omittedMembers = el("p", { class: "faint" });
   let group = null;
@@ -117,6 +118,13 @@ function stateBadge({ state }) {
 function withLargestLag({ total, items }) {
   const largestLag = Math.max(0, ...items.map((item) => item.lag ?? 0));
   return { total, items: items.map((item) => ({ ...item, largestLag })) };
+}
+
+function ageOf({ lag_seconds }) {
+  if (lag_seconds === null) {
+    return UNKNOWN;
+  }
+  return lag_seconds === 0 ? "0 s" : duration(lag_seconds * 1000);
 }
 
 function lagOf({ lag, largestLag }) {

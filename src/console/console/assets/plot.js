@@ -11,12 +11,15 @@ export class Plot {
   #formatX;
   #formatY;
   #points = [];
+  #showsLast;
   #hasEnded = false;
   #selected = null;
   #reading = el("span", { class: "reading" });
   #canvas = svg("svg", { "aria-hidden": "true" });
 
-  constructor(title, { formatY = format.short, formatX = format.clock } = {}) {
+  /** Without `showsLast`, a value is shown only under the pointer, for a page that has a newer one. */
+  constructor(title, { formatY = format.short, formatX = format.clock, showsLast = true } = {}) {
+    this.#showsLast = showsLast;
     this.#formatX = formatX;
     this.#formatY = formatY;
     this.node = el(
@@ -84,7 +87,7 @@ export class Plot {
     replace(
       this.#reading,
       shown && (selected || this.#hasEnded) && el("small", {}, this.#formatX(shown[0])),
-      shown ? this.#formatY(shown[1]) : format.UNKNOWN,
+      (selected || this.#showsLast) && (shown ? this.#formatY(shown[1]) : format.UNKNOWN),
     );
 
     if (this.#points.length < 2) {

@@ -18,6 +18,7 @@ pub mod frame;
 mod generated;
 mod message;
 mod record;
+pub mod record_times;
 mod records;
 mod text;
 

@@ -33,7 +33,7 @@ use crate::maintenance::retention::{self, RetentionSchedule};
 use crate::maintenance::{checkpoints, cleaner, producer_expiry, scrubber};
 use crate::metadata_updates::{MetadataUpdates, Phase};
 use crate::metadata_view::MetadataView;
-use crate::metrics::{BrokerMetrics, Turns};
+use crate::metrics::{BrokerMetrics, Turns, UnreadRecords};
 use crate::mirror_status::MirrorStatus;
 use crate::partition::PartitionServices;
 use crate::partition::counters::PartitionCounters;
@@ -47,6 +47,7 @@ use crate::placement::log_opening::LogOpening;
 use crate::placement::log_removal::LogRemoval;
 use crate::placement::replica_moves::{ReplicaMover, ReplicaMoves};
 use crate::quotas::Quotas;
+use crate::record_times::RecordTimes;
 use crate::recorder::Recorder;
 use crate::registration::Registration;
 use crate::replication::fetcher::FetcherContext;
@@ -93,6 +94,7 @@ pub struct Broker {
     /// `None` if tiered storage is off.
     pub(crate) tier: Option<Tier>,
     pub(crate) remote_reads: RemoteReads,
+    pub(crate) record_times: RecordTimes,
     /// Runs work that takes long, such as decompression, outside the lanes.
     pub(crate) off_lane: OffLane,
     pub(crate) listings: Listings,
@@ -321,6 +323,7 @@ impl Broker {
             open_failed: Notify::new(),
         };
 
+        let record_times = RecordTimes::new(runtime, &off_lane, &remote_reads);
         let metrics = BrokerMetrics {
             runtime: runtime.clone(),
             config: config.clone(),
@@ -330,6 +333,7 @@ impl Broker {
             coordinators: coordinators.clone(),
             services: services.clone(),
             turns: Turns::new(runtime),
+            unread_records: UnreadRecords::new(runtime, record_times.clone()),
         };
 
         Broker {
@@ -345,6 +349,7 @@ impl Broker {
             validators: Validators::new(runtime, &off_lane),
             schemas,
             telemetry: Telemetry::new(runtime, config.server.telemetry, &metadata, &off_lane),
+            record_times,
             off_lane,
             producer_ids,
             auto_topic_creation,

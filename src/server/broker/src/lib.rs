@@ -28,6 +28,7 @@ mod partition;
 mod peer_connection;
 mod placement;
 mod quotas;
+mod record_times;
 mod recorder;
 mod registration;
 mod replication;

@@ -3,6 +3,7 @@
 pub(crate) mod calls;
 pub(crate) mod description;
 pub(crate) mod lag;
+pub(crate) mod lag_time;
 pub(crate) mod offsets;
 pub(crate) mod share;
 

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use milena_client::{GroupFilter, GroupLag, GroupMember, GroupState, Lag, PartitionLag};
+use milena_client::{GroupFilter, GroupLag, GroupMember, GroupState, Lag, LagTimes, PartitionLag};
 use milena_http::StatusCode;
 use milena_types::{ErrorCode, Isolation, TopicName, TopicPartition};
 use serde_json::{Value as Json, json};
@@ -89,10 +89,14 @@ pub async fn describe(call: &Call<'_>) -> Result<Json> {
         }
     }
 
+    let shown = page.slice(&partitions).iter();
+    let shown = Vec::from_iter(shown.map(|(partition, state)| (partition, state)));
+    let times = call.client().lag_times(&shown).await;
     let rows = page.json(&partitions, |(partition, state)| {
         let owners = owners.get(partition).map(Vec::as_slice);
-        partition_json(partition, state, owners.unwrap_or_default())
+        partition_json(partition, state, &times, owners.unwrap_or_default())
     });
+
     let history = lag_history(call, name, &topics);
     let topics = topics.iter().take(TOPICS_MAX).map(|topic| topic.as_str());
     Ok(json!({
@@ -155,6 +159,7 @@ fn member_json(member: &GroupMember) -> Json {
 fn partition_json(
     partition: &TopicPartition,
     state: &PartitionLag,
+    times: &LagTimes,
     owners: &[&GroupMember],
 ) -> Json {
     let note = match &state.lag {
@@ -170,6 +175,7 @@ fn partition_json(
         "committed": state.committed.as_ref().map(|committed| committed.offset.get()),
         "end": state.log_end.map(|end| end.get()),
         "lag": state.records(),
+        "lag_seconds": times.of(partition, state).map(|age| age.as_secs()),
         "note": note,
         "members": owners.len(),
         "client_id": owners.first().map(|member| &member.client_id),

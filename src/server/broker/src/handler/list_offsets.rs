@@ -89,12 +89,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
     // Brokers ask each other for the lag of groups, which ends at the high watermark. They need no
     // permission for each topic, since they may fetch all records anyway.
-    let is_broker = body.replica_id == DEBUGGING_REPLICA
-        && request
-            .client_id
-            .as_deref()
-            .is_some_and(|id| id.starts_with(CLIENT_ID_PREFIX))
-        && access.allows_cluster(Operation::ClusterAction);
+    let is_broker = body.replica_id == DEBUGGING_REPLICA && is_from_broker(&request, access);
     let open = Access::OPEN;
     let access = if is_broker { &open } else { access };
 
@@ -176,6 +171,12 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         let _ = runtime.timeout(timeout, searched).await;
         Reply::of(&request, &response)
     })
+}
+
+/// Whether another broker asks, for the lag of its groups.
+pub(super) fn is_from_broker(request: &Request, access: &Access) -> bool {
+    let client_id = request.client_id.as_deref().unwrap_or_default();
+    client_id.starts_with(CLIENT_ID_PREFIX) && access.allows_cluster(Operation::ClusterAction)
 }
 
 /// Runs searches in the object store, and puts each result at its place in `response`.

@@ -2,6 +2,8 @@
 //! committed offset. Each scrape asks the other leaders once. A lag is right or absent: without an
 //! answer of the leader, nothing is guessed. A share group counts as having committed its start
 //! offset, plus the number of later records that it has finished.
+//!
+//! The lag in seconds is the age of the oldest unread record (`unread_records`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,11 +12,13 @@ use milena_group::{GroupSummary, TopicOffsets};
 use milena_metadata::Topic;
 use milena_metrics::{Metric, Report};
 use milena_runtime::Runtime;
-use milena_types::{NodeId, PartitionIndex};
+use milena_types::{NodeId, Offset, PartitionIndex, TopicId};
 use milena_wire::Str;
+use milena_wire::record_times::NextRecord;
 
 use super::questions::{Questions, Target, Turns};
 use super::top::Top;
+use super::unread_records::{Place, UnreadRecords};
 use crate::coordinators::broker_connections::BrokerConnections;
 use crate::coordinators::end_offsets::{self, ByLeader, Ends, Wanted};
 use crate::coordinators::persister::Persister;
@@ -25,6 +29,10 @@ use crate::work_budget::WorkBudget;
 const LAG: Metric = Metric::gauge(
     "kafka_consumergroup_lag",
     "The offsets from the committed offset of a group to the end of a partition.",
+);
+const LAG_SECONDS: Metric = Metric::gauge(
+    "milena_consumergroup_lag_seconds",
+    "The age of the oldest record in a partition that a group has not read, or 0.",
 );
 const LAG_SUM: Metric = Metric::gauge(
     "kafka_consumergroup_lag_sum",
@@ -51,6 +59,19 @@ pub(super) struct LagSource<'a> {
     pub(super) connections: &'a Arc<BrokerConnections>,
     pub(super) persister: &'a Persister,
     pub(super) turns: &'a Turns,
+    pub(super) unread_records: &'a UnreadRecords,
+}
+
+/// The oldest unfinished offset of each share group in each partition.
+type ShareStarts = BTreeMap<(TopicId, PartitionIndex), BTreeMap<Str, Offset>>;
+
+/// A group in a partition whose end is known.
+struct Reading<'a> {
+    group: &'a str,
+    topic: &'a str,
+    index: PartitionIndex,
+    /// Where its unread offsets begin and end. `None` if it has none.
+    unread: Option<(Place, Offset)>,
 }
 
 /// The progress of a group in one partition, or the sum for a topic.
@@ -72,12 +93,14 @@ impl LagSource<'_> {
     /// The offsets in `groups` were read before the ends are, so a consumer that keeps up is never
     /// ahead of an end.
     pub(super) async fn report(&self, report: &mut Report, mut groups: Vec<GroupSummary>) {
-        let mut unknown = self.add_share_offsets(&mut groups).await;
+        let mut share_starts = ShareStarts::new();
+        let mut unknown = self.add_share_offsets(&mut groups, &mut share_starts).await;
         let groups = &groups;
         let ends = self.ends(groups).await;
 
         let mut partitions = Top::new(report);
         let mut sums = Top::new(report);
+        let mut readings = Vec::new();
         let mut budget = WorkBudget::new();
 
         for (group, topic, committed) in self.consumed_topics(groups) {
@@ -95,6 +118,18 @@ impl LagSource<'_> {
                 let end = ends.get(&(topic.id, *index));
                 let lag = end.map(|end| (end.get() - offset.get()).max(0));
                 unknown += usize::from(lag.is_none());
+
+                if let Some(&end) = end {
+                    let of_partition = share_starts.get(&(topic.id, *index));
+                    let share_start = of_partition.and_then(|starts| starts.get(group));
+                    let place = (topic.id, *index, *share_start.unwrap_or(offset));
+                    readings.push(Reading {
+                        group,
+                        topic: sum.topic,
+                        index: *index,
+                        unread: (*offset < end).then_some((place, end)),
+                    });
+                }
 
                 let progress = Progress {
                     offset: offset.get(),
@@ -131,11 +166,45 @@ impl LagSource<'_> {
                 report.add(&LAG_SUM, &labels, lag);
             }
         }
+
+        self.report_seconds(report, &readings).await;
     }
 
-    /// Gives the share groups among `groups` their offsets. Returns for how many partitions no
-    /// share coordinator has answered.
-    async fn add_share_offsets(&self, groups: &mut [GroupSummary]) -> usize {
+    async fn report_seconds(&self, report: &mut Report, readings: &[Reading<'_>]) {
+        let places = readings.iter().filter_map(|reading| reading.unread);
+        let known = self.unread_records.at(self, places.collect()).await;
+        let now = self.runtime.clock.wall();
+
+        let mut oldest = Top::new(report);
+        for reading in readings {
+            let record = match reading.unread {
+                Some((place, _)) => known.record_at(place),
+                None => NextRecord::Nothing,
+            };
+            if let Some(age_ms) = record.age_ms(now) {
+                let seconds = age_ms / 1_000;
+                oldest.offer(seconds, (reading, seconds));
+            }
+        }
+
+        for (reading, seconds) in oldest.finish(report, &[LAG_SECONDS]) {
+            let index = reading.index.to_string();
+            let labels = [
+                ("consumergroup", reading.group),
+                ("topic", reading.topic),
+                ("partition", &index),
+            ];
+            report.add(&LAG_SECONDS, &labels, seconds);
+        }
+    }
+
+    /// Gives the share groups among `groups` their offsets, and notes their `starts`. Returns for how
+    /// many partitions no share coordinator has answered.
+    async fn add_share_offsets(
+        &self,
+        groups: &mut [GroupSummary],
+        starts: &mut ShareStarts,
+    ) -> usize {
         let mut keys = Vec::new();
         for group in groups.iter() {
             for (topic_id, indexes) in &group.share_partitions {
@@ -165,6 +234,9 @@ impl LagSource<'_> {
             if let Some(position) = share_groups::position(&state)
                 && let Some(topic) = self.snapshot.image.topic_by_id(key.topic_id)
             {
+                let of_partition = starts.entry((key.topic_id, key.partition)).or_default();
+                of_partition.insert(key.group_id.clone(), Offset(state.start_offset));
+
                 let topics = by_group.entry(key.group_id).or_default();
                 let offset = (key.partition, position);
                 match topics.last_mut() {

@@ -13,6 +13,7 @@ mod questions;
 mod replicas;
 mod top;
 mod traffic;
+mod unread_records;
 
 use std::sync::Arc;
 
@@ -33,6 +34,7 @@ use coordinators::Inspections;
 pub use disks::ControllerDisk;
 use lag::LagSource;
 pub(crate) use questions::Turns;
+pub(crate) use unread_records::UnreadRecords;
 
 const PURGATORY_SIZE: Metric = Metric::gauge(
     "kafka_server_delayedoperationpurgatory_purgatorysize",
@@ -59,6 +61,7 @@ pub(crate) struct BrokerMetrics {
     pub(crate) coordinators: Arc<Coordinators>,
     pub(crate) services: PartitionServices,
     pub(crate) turns: Turns,
+    pub(crate) unread_records: UnreadRecords,
 }
 
 impl BrokerMetrics {
@@ -103,6 +106,7 @@ impl BrokerMetrics {
             connections: &self.coordinators.lag_connections,
             persister: &self.coordinators.persister,
             turns: &self.turns,
+            unread_records: &self.unread_records,
         };
         source.report(report, groups).await;
     }

@@ -9,7 +9,7 @@ use milena_runtime::sync::{Mutex, mpsc};
 use milena_runtime::{BoxFuture, Lane, Runtime, Shared, select};
 use milena_types::{DirectoryId, Instant, NodeId};
 
-/// How long a scrape waits for answers. It waits three times at most, which is well within the 10 s that
+/// How long a scrape waits for answers. It waits four times at most, which is well within the 10 s that
 /// Prometheus allows by default.
 pub(super) const PATIENCE: Duration = Duration::from_secs(1);
 

@@ -8,7 +8,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::FutureExt;
+use milena_batch::{BatchError, Limits, StoredBatch, find_record};
 use milena_config::ServerConfig;
 use milena_log::LogView;
 use milena_log::txn_index::AbortedTxn;
@@ -324,6 +326,36 @@ impl TieredLog {
         newest.map_err(|error| self.failed(&error))
     }
 
+    /// The timestamp of the first record from `from` up to `below`, in either tier. Transaction markers
+    /// do not count.
+    pub(crate) async fn time_of_next_record(
+        &self,
+        from: Offset,
+        below: Offset,
+    ) -> Result<Option<Timestamp>, ErrorCode> {
+        let off_lane = &self.reads.off_lane;
+        let remote = self.remote();
+        let mut position = from;
+        loop {
+            let one_batch = remote.read(position, below, 1).await;
+            let one_batch = one_batch.map_err(|error| self.failed(&error))?;
+            let (Some(piece), Some(next)) = (one_batch.pieces.first(), one_batch.next_offset)
+            else {
+                break;
+            };
+
+            let piece = piece.clone();
+            let found = off_lane.run(move || first_time_in(piece, from)).await;
+            if let Some(time) = found.map_err(|_| ErrorCode::CorruptMessage)? {
+                return Ok(Some(time));
+            }
+            position = next;
+        }
+
+        let local = self.view.time_of_next_record(off_lane, position, below);
+        local.await.map_err(|error| error.code())
+    }
+
     async fn download(self, read: RemoteRead) -> Result<Downloaded, ErrorCode> {
         let remote = self.remote();
         let batches = remote.read(read.from, read.below, read.max_bytes).await;
@@ -399,4 +431,15 @@ impl Segments for TieredLog {
 /// Whether some records of the log are only in the store.
 pub(crate) fn has_remote_part(view: &LogView) -> bool {
     view.log_start_offset.offset() < view.local_start()
+}
+
+/// The timestamp of the first record from `from` on in the first of `batches`, unless that is a marker.
+fn first_time_in(mut batches: Bytes, from: Offset) -> Result<Option<Timestamp>, BatchError> {
+    let batch = StoredBatch::split_first(&mut batches)?.ok_or(BatchError::NoBatch)?;
+    if matches!(&batch, StoredBatch::V2(batch) if batch.header.attributes.is_control()) {
+        return Ok(None);
+    }
+
+    let found = find_record(&batch, &Limits::default(), |_, offset| offset >= from)?;
+    Ok(found.map(|(time, _)| time))
 }

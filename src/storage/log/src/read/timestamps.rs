@@ -9,7 +9,8 @@ use milena_runtime::OffLane;
 use milena_types::{LeaderEpoch, Offset, Timestamp};
 
 use super::walk::Walk;
-use crate::segment::Segment;
+use crate::segment::index::TimeEntry;
+use crate::segment::{Segment, SegmentIndex};
 use crate::{FileSlice, LogView, ReadError};
 
 impl LogView {
@@ -51,6 +52,60 @@ impl LogView {
         }
 
         Ok(None)
+    }
+
+    /// The timestamp of the first record from `from` up to `below`. Transaction markers do not count.
+    pub async fn time_of_next_record(
+        &self,
+        off_lane: &OffLane,
+        from: Offset,
+        below: Offset,
+    ) -> Result<Option<Timestamp>, ReadError> {
+        let from = from.max(self.local_start);
+        for segment in self.segments_ending_after(from) {
+            let start = from.max(segment.base);
+            if start >= below {
+                break;
+            }
+
+            let mut walk = Walk::towards(self, segment, start).await?;
+            while !walk.is_at_end() {
+                let (position, header) = walk.next(start).await?;
+                if header.base_offset >= below {
+                    return Ok(None);
+                }
+                if header.last_offset() < from || header.attributes.is_control() {
+                    continue;
+                }
+
+                // Compaction may have removed the rest of the batch.
+                let wanted = move |_, offset| offset >= from;
+                let found = first_record(off_lane, segment, position, &header, wanted).await?;
+                if let Some((time, offset)) = found {
+                    return Ok((offset < below).then_some(time));
+                }
+            }
+        }
+
+        Ok(None)
+    }
+
+    /// A time at most `precision_ms` before the timestamp of the record at `offset`, if the index in
+    /// memory knows one. It does where a log is busy, and it assumes that timestamps rise.
+    pub fn estimate_time_of(&self, offset: Offset, precision_ms: i64) -> Option<Timestamp> {
+        let SegmentIndex::Growing(index) = &self.active.index else {
+            return None;
+        };
+        let offset_of = |entry: TimeEntry| self.active.at(entry.relative_offset);
+
+        let before = index
+            .times()
+            .last_where(|entry| offset_of(entry) < offset)?;
+        let limit = before.timestamp.get().saturating_add(precision_ms);
+        let after = index
+            .times()
+            .last_where(|entry| entry.timestamp.get() <= limit)?;
+        (offset_of(after) >= offset).then_some(before.timestamp)
     }
 
     /// The largest timestamp below `below`, and the first record that has it (KIP-734).

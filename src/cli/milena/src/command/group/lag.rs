@@ -1,10 +1,12 @@
-//! `milena group lag`: how many records groups are behind.
+//! `milena group lag`: how many records and seconds groups are behind.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::Args;
-use milena_client::{Client, GroupLag, GroupMember, GroupType, Isolation, Lag, PartitionLag};
+use milena_client::{
+    Client, GroupLag, GroupMember, GroupType, Isolation, Lag, LagTimes, PartitionLag,
+};
 use milena_runtime::Runtime;
 use milena_terminal::{Problem, output};
 use milena_types::{Offset, TopicPartition};
@@ -64,11 +66,14 @@ async fn show(client: &Client, options: &ShowLag) -> Result<bool, Problem> {
         .map_err(|error| error.to_string())?;
 
     let (lag, problems) = found(client, &options.groups, lag).await;
+    let partitions = Vec::from_iter(lag.iter().flat_map(|(_, group)| &group.partitions));
+    let times = &client.lag_times(&partitions).await;
+
     let is_detailed = !options.groups.is_empty();
     let is_printed = if options.json {
         output::json_array(
             lag.iter()
-                .map(|(id, group)| to_json(id, group, is_detailed)),
+                .map(|(id, group)| to_json(id, group, times, is_detailed)),
         )
     } else if is_detailed {
         let heading = [
@@ -81,10 +86,11 @@ async fn show(client: &Client, options: &ShowLag) -> Result<bool, Problem> {
             "MEMBER",
             "CLIENT",
             "HOST",
+            "SECONDS",
         ];
         let rows: Vec<_> = lag
             .iter()
-            .flat_map(|(id, group)| partition_rows(id, group))
+            .flat_map(|(id, group)| partition_rows(id, group, times))
             .collect();
         output::table(&heading, &rows)
     } else {
@@ -96,8 +102,12 @@ async fn show(client: &Client, options: &ShowLag) -> Result<bool, Problem> {
             "LAG",
             "NO COMMIT",
             "OUT OF RANGE",
+            "SECONDS",
         ];
-        let rows: Vec<_> = lag.iter().map(|(id, group)| total_row(id, group)).collect();
+        let rows: Vec<_> = lag
+            .iter()
+            .map(|(id, group)| total_row(id, group, times))
+            .collect();
         output::table(&heading, &rows)
     };
 
@@ -112,12 +122,15 @@ struct Total {
     no_commit: usize,
     out_of_range: usize,
     unknown: usize,
+    /// The largest known lag in seconds.
+    seconds: Option<u64>,
 }
 
 impl Total {
-    fn of(group: &GroupLag) -> Total {
+    fn of(group: &GroupLag, times: &LagTimes) -> Total {
         let mut total = Total::default();
-        for partition in group.partitions.values() {
+        for (name, partition) in &group.partitions {
+            total.seconds = total.seconds.max(seconds(times, name, partition));
             total.lag = total.lag.saturating_add(partition.records().unwrap_or(0));
             match partition.lag {
                 Lag::Records(_) => {}
@@ -131,8 +144,16 @@ impl Total {
     }
 }
 
-fn total_row(id: &str, group: &GroupLag) -> Vec<String> {
-    let total = Total::of(group);
+fn seconds(times: &LagTimes, partition: &TopicPartition, lag: &PartitionLag) -> Option<u64> {
+    times.of(partition, lag).map(|age| age.as_secs())
+}
+
+fn number(value: Option<impl ToString>) -> String {
+    value.map_or_else(|| NONE.to_owned(), |value| value.to_string())
+}
+
+fn total_row(id: &str, group: &GroupLag, times: &LagTimes) -> Vec<String> {
+    let total = Total::of(group, times);
 
     // the sum without some partitions is a lower limit
     let lag = if total.unknown > 0 {
@@ -149,6 +170,7 @@ fn total_row(id: &str, group: &GroupLag) -> Vec<String> {
         lag,
         total.no_commit.to_string(),
         total.out_of_range.to_string(),
+        number(total.seconds),
     ]
 }
 
@@ -167,11 +189,8 @@ fn readers(group: &GroupLag) -> BTreeMap<&TopicPartition, &GroupMember> {
     readers
 }
 
-fn partition_rows(id: &str, group: &GroupLag) -> Vec<Vec<String>> {
+fn partition_rows(id: &str, group: &GroupLag, times: &LagTimes) -> Vec<Vec<String>> {
     let readers = readers(group);
-    let number = |offset: Option<Offset>| {
-        offset.map_or_else(|| NONE.to_owned(), |offset| offset.to_string())
-    };
 
     let mut rows = Vec::new();
     for (partition, lag) in &group.partitions {
@@ -187,6 +206,7 @@ fn partition_rows(id: &str, group: &GroupLag) -> Vec<Vec<String>> {
             or_none(reader.map_or("", |member| &member.id)),
             or_none(reader.map_or("", |member| &member.client_id)),
             or_none(reader.map_or("", |member| &member.host)),
+            number(seconds(times, partition, lag)),
         ]);
     }
     rows
@@ -211,13 +231,14 @@ fn in_words(lag: &Lag) -> String {
     }
 }
 
-fn to_json(id: &str, group: &GroupLag, is_detailed: bool) -> Value {
-    let total = Total::of(group);
+fn to_json(id: &str, group: &GroupLag, times: &LagTimes, is_detailed: bool) -> Value {
+    let total = Total::of(group, times);
     let mut value = json!({
         "group": id,
         "state": group.group.state.name(),
         "members": group.group.members.len(),
         "lag": total.lag,
+        "lag_seconds": total.seconds,
         "partition_count": group.partitions.len(),
         "without_commit": total.no_commit,
         "out_of_range": total.out_of_range,
@@ -246,6 +267,7 @@ fn to_json(id: &str, group: &GroupLag, is_detailed: bool) -> Value {
             "start": state.log_start.map(Offset::get),
             "end": state.log_end.map(Offset::get),
             "lag": state.records(),
+            "lag_seconds": seconds(times, partition, state),
             "problem": problem,
             "member": readers.get(partition).map(|member| &member.id),
         }));

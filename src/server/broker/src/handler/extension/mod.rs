@@ -17,9 +17,11 @@ use milena_rpc::{Call, Reply, Request};
 use milena_security::acl::Access;
 use milena_wire::messages::describe_configs_request::DescribeConfigsRequest;
 use milena_wire::messages::produce_request::ProduceRequest;
+use milena_wire::record_times::{self, Position};
 use milena_wire::{ApiKey, DecodeError};
 
 use self::copied_offsets::CopiedOffsets;
+use super::list_offsets;
 use super::produce::check_size;
 use crate::broker::Broker;
 use crate::listings::Listing;
@@ -47,6 +49,8 @@ pub(crate) enum Extension {
     Backup(BackupRequest),
     /// A restore appends batches at their own offsets.
     Restore(ProduceRequest),
+    /// A client or another broker asks how old the records are that groups read next.
+    RecordTimes(Vec<Position>),
 }
 
 /// Looks into the requests that can carry a private one.
@@ -60,6 +64,9 @@ pub(crate) fn decode(request: &Request) -> Result<Decoded, DecodeError> {
             Some(Extension::Restore(produce))
         }
         ApiKey::DescribeConfigs => in_describe_configs(request.decode()?),
+        ApiKey::ListOffsets => {
+            record_times::positions(&request.decode()?).map(Extension::RecordTimes)
+        }
         _ => CopiedOffsets::decode(request)?.map(Extension::CopiedOffsets),
     };
     Ok(extension
@@ -107,6 +114,19 @@ pub(crate) async fn handle(
         }
         Extension::Restore(produce) => {
             Reply::of(&request, &restore::handle(broker, access, &produce).await).ready()
+        }
+        Extension::RecordTimes(positions) => {
+            // Other brokers may fetch all records anyway.
+            let open = Access::OPEN;
+            let is_broker = list_offsets::is_from_broker(&request, access);
+            let access = if is_broker { &open } else { access };
+
+            let snapshot = broker.snapshot().await;
+            let records = broker
+                .record_times
+                .find(&snapshot, access, &positions)
+                .await;
+            Reply::of(&request, &record_times::response(&records)).ready()
         }
     };
     reply.into()

@@ -1,0 +1,178 @@
+//! Finds out when the next record at an offset was written, for the lag of groups in seconds.
+//!
+//! The index in memory answers for the recent records of a busy log. Other records are read by one task
+//! at a time, so that a disk that hangs blocks one read, however often the question is repeated.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_runtime::sync::{Mutex, mpsc};
+use milena_runtime::{Lane, OffLane, Runtime, select};
+use milena_security::acl::{Access, Operation};
+use milena_types::{ErrorCode, Instant, LeaderEpoch, Offset};
+use milena_wire::record_times::{NextRecord, Position};
+
+use crate::partition::Partition;
+use crate::partition::read::Readable;
+use crate::snapshot::Snapshot;
+use crate::tier::reads::RemoteReads;
+use crate::work_budget::WorkBudget;
+
+/// How long the reads for one question may take. The broker that asks waits for a second.
+const READING_TIME: Duration = Duration::from_millis(500);
+/// By how much an answer from memory may be too early.
+const PRECISION_MS: i64 = 1_000;
+/// An older estimate is checked by a read. Only markers may follow the offset, and then a reader that
+/// has all records would seem to fall ever further behind.
+const ESTIMATE_AGE_MAX_MS: u64 = 60_000;
+
+/// Answers for the partitions that this broker leads.
+#[derive(Clone)]
+pub(crate) struct RecordTimes {
+    runtime: Runtime,
+    off_lane: OffLane,
+    remote_reads: RemoteReads,
+    turn: Arc<Mutex<()>>,
+}
+
+/// A record that must be read.
+struct Unread {
+    /// Its place among the answers.
+    number: usize,
+    partition: Arc<Partition>,
+    readable: Readable,
+    from: Offset,
+}
+
+impl RecordTimes {
+    pub(crate) fn new(
+        runtime: &Runtime,
+        off_lane: &OffLane,
+        remote_reads: &RemoteReads,
+    ) -> RecordTimes {
+        RecordTimes {
+            runtime: runtime.clone(),
+            off_lane: off_lane.clone(),
+            remote_reads: remote_reads.clone(),
+            turn: Arc::default(),
+        }
+    }
+
+    /// The next record at each of `positions`. If time runs out, the later ones stay unknown. Describe
+    /// on the topic is enough, because searches by time tell the same.
+    pub(crate) async fn find(
+        &self,
+        snapshot: &Snapshot,
+        access: &Access,
+        positions: &[Position],
+    ) -> Vec<NextRecord> {
+        let mut records = vec![NextRecord::Unknown; positions.len()];
+        let mut unread = Vec::new();
+        let mut budget = WorkBudget::new();
+        let now = self.runtime.clock.wall();
+
+        for (number, position) in positions.iter().enumerate() {
+            budget.next_partition(&self.runtime).await;
+            let Ok((partition, readable)) = led_log(snapshot, access, position).await else {
+                continue;
+            };
+
+            let from = position.offset.max(readable.view.log_start_offset.offset());
+            let estimate = readable.view.estimate_time_of(from, PRECISION_MS);
+            let recent = estimate.map(NextRecord::At).filter(|record| {
+                record
+                    .age_ms(now)
+                    .is_some_and(|age| age < ESTIMATE_AGE_MAX_MS)
+            });
+
+            if from >= readable.high_watermark.offset() {
+                records[number] = NextRecord::Nothing;
+            } else if let Some(record) = recent {
+                records[number] = record;
+            } else {
+                unread.push(Unread {
+                    number,
+                    partition,
+                    readable,
+                    from,
+                });
+            }
+        }
+        if unread.is_empty() {
+            return records;
+        }
+
+        let deadline = self.runtime.clock.now().after(READING_TIME);
+        let (sender, mut answers) = mpsc::unbounded_channel();
+        let reading = self.clone().read_all(unread, deadline, sender);
+        self.runtime.spawn(Lane::Data, "record-times", reading);
+
+        let mut too_late = self.runtime.sleep_until(deadline);
+        loop {
+            select! {
+                answer = answers.recv() => match answer {
+                    Some((number, record)) => records[number] = record,
+                    None => return records,
+                },
+                () = &mut too_late => return records,
+            }
+        }
+    }
+
+    /// Ends when nobody waits for its `answers` any more.
+    async fn read_all(
+        self,
+        all: Vec<Unread>,
+        deadline: Instant,
+        answers: mpsc::UnboundedSender<(usize, NextRecord)>,
+    ) {
+        let _turn = select! {
+            turn = self.turn.lock() => turn,
+            () = self.runtime.sleep_until(deadline) => return,
+        };
+
+        let mut budget = WorkBudget::new();
+        for unread in all {
+            budget.next_partition(&self.runtime).await;
+            let record = self.read(&unread).await.unwrap_or_else(|code| {
+                tracing::debug!(partition = %unread.partition.name, ?code, "no time of a record");
+                NextRecord::Unknown
+            });
+            if answers.send((unread.number, record)).is_err() {
+                return;
+            }
+        }
+    }
+
+    async fn read(&self, unread: &Unread) -> Result<NextRecord, ErrorCode> {
+        let view = &unread.readable.view;
+        let below = unread.readable.high_watermark.offset();
+
+        let time = if unread.from < view.local_start() {
+            let log = self.remote_reads.open(&unread.partition, view).await?;
+            log.time_of_next_record(unread.from, below).await?
+        } else {
+            let found = view.time_of_next_record(&self.off_lane, unread.from, below);
+            found.await.map_err(|error| error.code())?
+        };
+
+        Ok(match time {
+            Some(time) if time.get() >= 0 => NextRecord::At(time),
+            Some(_) => NextRecord::Unknown,
+            None => NextRecord::Nothing,
+        })
+    }
+}
+
+/// The log of `position`, if this broker leads it and knows what is committed.
+async fn led_log(
+    snapshot: &Snapshot,
+    access: &Access,
+    position: &Position,
+) -> Result<(Arc<Partition>, Readable), ErrorCode> {
+    let topic = snapshot.allowed_topic_named(access, Operation::Describe, &position.topic)?;
+    let (partition, _) = snapshot.partition_of(topic, position.partition.get())?;
+    partition.latest().await?;
+    let readable = partition.readable(LeaderEpoch::UNKNOWN).await?;
+    Ok((Arc::clone(&partition), readable))
+}
