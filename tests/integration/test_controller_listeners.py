@@ -1,15 +1,16 @@
-"""A running cluster moves to a second listener for controllers, as it must to get logins there."""
+"""Controllers change their listeners and addresses in a running cluster."""
 
 import signal
 
 from harness import programs
 from harness.cluster import CLUSTER_ID, Cluster
-from harness.lab import Lab, Process, free_port
+from harness.lab import Lab, Process, free_port, run
 
 PLAIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="b" user_a="b";'
 
 
 def test_a_broker_reaches_the_leader_at_a_listener_that_the_voter_set_lacks(lab: Lab) -> None:
+    """A cluster moves to a second listener for controllers, as it must to get logins there."""
     addresses = {name: f"127.0.0.1:{free_port()}" for name in ["OLD", "NEW", "CLIENTS"]}
 
     def start(role: str, names: list[str]) -> Process:
@@ -36,3 +37,42 @@ def test_a_broker_reaches_the_leader_at_a_listener_that_the_voter_set_lacks(lab:
     # The broker stores who leads, and a voter set with only the old listener.
     start("broker", ["OLD"]).kill(signal.SIGTERM)
     start("broker", ["NEW"])
+
+
+def test_a_voter_keeps_its_address_until_it_answers_at_the_new_one(lab: Lab) -> None:
+    clients, first, second, moved, mistyped = (f"127.0.0.1:{free_port()}" for _ in range(5))
+    directories = [run([programs.milena(), "random-uuid"]).strip() for _ in range(2)]
+    voters = f"1@{first}:{directories[0]},2@{second}:{directories[1]}"
+
+    def start(node: int, listener: str, advertised: str) -> Process:
+        own = f"PLAINTEXT://{clients}," if node == 1 else ""
+        settings = {
+            "node.id": node,
+            "process.roles": "broker,controller" if node == 1 else "controller",
+            "log.dirs": lab.folder / f"node{node}",
+            "listeners": f"{own}CONTROLLER://{listener}",
+            "advertised.listeners": f"{own}CONTROLLER://{advertised}",
+            "controller.quorum.bootstrap.servers": first,
+            # Node 1 always leads, and waits for node 2 to restart.
+            "controller.quorum.fetch.timeout.ms": 600_000,
+            "controller.quorum.election.timeout.ms": 500 if node == 1 else 600_000,
+        }
+        file = lab.properties(f"node{node}", settings)
+        run([programs.milena(), "format", "--config", file, "--cluster-id", CLUSTER_ID, "--initial-controllers", voters, "--ignore-formatted"])
+        return Process(lab, f"node{node}", [programs.milena(), "serve", "--config", file])
+
+    def quorum() -> str:
+        return run(["kafka-metadata-quorum", "--bootstrap-server", clients, "describe", "--status"], executable=programs.milena())
+
+    leader = start(1, first, first)
+    follower = start(2, second, second)
+    leader.until_printed(Cluster.READY)
+
+    follower.kill()
+    follower = start(2, second, mistyped)
+    leader.until("has dealt with the address", lambda: "check its advertised.listeners" in leader.output() or mistyped in quorum())
+    assert second in quorum()
+
+    follower.kill()
+    start(2, moved, moved)
+    leader.until("has stored the address", lambda: moved in quorum())

@@ -16,6 +16,18 @@ pub(crate) fn detached(bytes: &Bytes) -> Bytes {
     Bytes::copy_from_slice(bytes)
 }
 
+/// Such as "1 member" or "2 members".
+pub(crate) struct Members(pub usize);
+
+impl fmt::Display for Members {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
+            1 => f.write_str("1 member"),
+            count => write!(f, "{count} members"),
+        }
+    }
+}
+
 /// Text of a client for a log message: in quotes, with line breaks escaped, and not longer than
 /// useful.
 pub(crate) struct Quoted<'a>(pub &'a str);

@@ -130,7 +130,13 @@ async fn answer(
             exchange(metalog, ticket, request, respond, to_wire).await
         }
         ApiKey::UpdateRaftVoter => {
-            let request = voters::update_from_wire(context, &decode(request)?);
+            let mut request = voters::update_from_wire(context, &decode(request)?);
+            if let Ok(update) = &request
+                && let Err(error) = check_new_address(metalog, port, update).await
+            {
+                request = Err(error);
+            }
+
             let to_wire = |reply: Reply| voters::update_response_to_wire(context, &reply.response);
             exchange(
                 metalog,
@@ -201,6 +207,44 @@ async fn add_voter_request(
     let epoch = metalog.leadership().epoch;
     let versions = port.kraft_versions(voter, metalog.node_id(), epoch).await?;
     voters::add_from_wire(port.context(), request, versions)
+}
+
+/// Calls a voter at the address that it reports, if that is a new one. With a mistyped address in the
+/// voter set, the others could not reach it, and might never elect a leader again (KAFKA-20661).
+async fn check_new_address(
+    metalog: &MetaLog,
+    port: &RpcPort,
+    update: &CoreRequest,
+) -> Result<(), ErrorCode> {
+    let CoreRequest::ChangeVoters(ChangeVotersRequest {
+        change: Change::Update(voter),
+        ..
+    }) = update
+    else {
+        unreachable!("invariant broken: UpdateRaftVoter becomes another change");
+    };
+
+    // The core refuses the request if this node does not lead, or does not know the voter.
+    let leadership = metalog.leadership();
+    let Some(voters) = metalog.voters().filter(|_| leadership.is_self) else {
+        return Ok(());
+    };
+    let known = voters.set.endpoints(voter.key.id);
+    if known.is_empty() || known == voter.endpoints {
+        return Ok(());
+    }
+
+    let answer = port.kraft_versions(voter, metalog.node_id(), leadership.epoch);
+    answer.await.map(drop).inspect_err(|_| {
+        let addresses = voter.endpoints.iter();
+        let addresses = Vec::from_iter(addresses.map(|at| format!("{}:{}", at.host, at.port)));
+        tracing::warn!(
+            voter = %voter.key.id,
+            reported = addresses.join(","),
+            "a voter does not answer at the address that it reports, so it keeps its old one; check \
+             its advertised.listeners"
+        );
+    })
 }
 
 fn decode<R: WireRequest>(request: &Request) -> Result<R, DecodeError> {

@@ -14,6 +14,7 @@ use milena_wire::Str;
 use super::{Classic, Phase, sync_error};
 use crate::Reply;
 use crate::decision::Decision;
+use crate::text::Members;
 
 /// If none of the remaining members joins in time, the group waits again, for at least this long.
 /// Clients choose the rebalance timeout, and may choose zero.
@@ -47,13 +48,7 @@ impl Classic {
 
     fn begin_rebalance(&mut self, decision: &mut Decision<'_>, reason: Arguments<'_>) {
         always!(!matches!(self.phase, Phase::Preparing { .. }));
-        decision.record(
-            EventKind::RebalanceCause,
-            format_args!(
-                "rebalance after generation {}, because {reason}",
-                self.generation
-            ),
-        );
+        decision.record(EventKind::RebalanceCause, reason);
 
         // The interrupted generation has no assignment, and that of the one before it is over.
         if let Phase::Completing { .. } = self.phase {
@@ -202,9 +197,9 @@ impl Classic {
         decision.record(
             EventKind::Rebalanced,
             format_args!(
-                "generation {} has {} members",
+                "generation {} has {}",
                 self.generation,
-                self.members.len()
+                Members(self.members.len())
             ),
         );
 

@@ -13,6 +13,7 @@ use super::state::FIRST_EPOCH;
 use super::{Consumer, Member, record};
 use crate::cluster::metadata_hash;
 use crate::decision::Decision;
+use crate::text::Members;
 
 impl Consumer {
     /// Begins a new group epoch if a member `is_changed` or the topics are.
@@ -178,9 +179,9 @@ impl Consumer {
         decision.record(
             EventKind::Rebalanced,
             format_args!(
-                "epoch {} has {} members",
+                "epoch {} has {}",
                 self.hard.epoch,
-                self.hard.members.len()
+                Members(self.hard.members.len())
             ),
         );
     }

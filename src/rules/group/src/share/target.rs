@@ -13,6 +13,7 @@ use super::{Share, record};
 use crate::cluster::metadata_hash;
 use crate::consumer::Partition;
 use crate::decision::Decision;
+use crate::text::Members;
 
 impl Share {
     /// Begins a new group epoch if a member `is_changed`, or the topics or their share state are.
@@ -144,7 +145,7 @@ impl Share {
         for record in records {
             self.hard.write(decision, record);
         }
-        let what = format_args!("epoch {epoch} has {} members", targets.len());
+        let what = format_args!("epoch {epoch} has {}", Members(targets.len()));
         decision.record(EventKind::Rebalanced, what);
     }
 }

@@ -3,6 +3,7 @@
 //! because its threads share one state directory. For standbys, another rack counts more than
 //! balance or state.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_config::StreamsGroupConfig;
@@ -119,12 +120,18 @@ fn placements(
         }
     }
 
-    // A restarted process has new members, which report the state on its disk.
+    // A restarted process has new members, which report the state on its disk. The one with the highest
+    // offset has least to restore (KAFKA-20719).
+    let mut reports = Vec::new();
     for (index, session) in sessions.iter().enumerate() {
-        for task in session.offsets.keys() {
-            if let Some(placement) = all.get_mut(task) {
-                placement.warm.push(index);
-            }
+        for (task, offset) in &session.offsets {
+            reports.push((Reverse(offset), index, task));
+        }
+    }
+    reports.sort();
+    for (_, index, task) in reports {
+        if let Some(placement) = all.get_mut(task) {
+            placement.warm.push(index);
         }
     }
 
@@ -413,6 +420,29 @@ mod tests {
                 .position(|member| member.target.contains_key(&task))
                 .unwrap();
             assert_eq!(run(&mut members, &[(4, true)], 1)[&task], standby);
+        }
+    }
+
+    #[test]
+    fn of_two_restarted_processes_the_one_with_newer_state_gets_the_task() {
+        let members = [&member(0), &member(1)];
+        let task = Task {
+            subtopology: "0".into(),
+            partition: 0,
+        };
+        let [stale, fresh] = [7, 900].map(|offset| Session {
+            offsets: BTreeMap::from([(task.clone(), offset)]),
+            ..Session::default()
+        });
+        let set = TaskSet {
+            count: 2,
+            is_stateful: true,
+        };
+
+        let sets = BTreeMap::from([(task.subtopology.clone(), set)]);
+        for (sessions, winner) in [([&stale, &fresh], 1), ([&fresh, &stale], 0)] {
+            let targets = assign(&members, &sessions, &sets, &config(0));
+            assert_eq!(targets[winner].get(&task), Some(&Role::Active));
         }
     }
 

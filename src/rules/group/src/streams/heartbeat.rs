@@ -25,7 +25,7 @@ use super::racks::{MISSING_TAGS_SINCE, missing_tags};
 use super::topology::Topology;
 use super::{AWAY, JOIN, Refusal, Streams, assignor};
 use crate::decision::Decision;
-use crate::text::{NamedMember, Quoted, SHOWN_ID_MAX};
+use crate::text::{Members, NamedMember, Quoted, SHOWN_ID_MAX};
 use crate::{Caller, StreamsHeartbeatReply};
 
 impl StreamsHeartbeatReply {
@@ -296,7 +296,17 @@ impl Streams {
             self.delete_member(decision, &replaced);
             self.write_profile(decision, &request.member_id, predecessor.profile);
             self.write_target(decision, &request.member_id, &predecessor.target);
-            self.write_current(decision, &request.member_id, &predecessor.current);
+
+            // It may return in a process whose other threads have some of its tasks (KAFKA-21306).
+            let mut current = predecessor.current;
+            if let Some(process_id) = &request.process_id {
+                let count = current.assigned.len();
+                current.assigned.retain(|task, held| {
+                    self.is_free_for(&request.member_id, process_id, task, held.role)
+                });
+                current.is_waiting |= current.assigned.len() < count;
+            }
+            self.write_current(decision, &request.member_id, &current);
         }
 
         Ok(())
@@ -437,10 +447,10 @@ impl Streams {
         decision.record(
             EventKind::Rebalanced,
             format_args!(
-                "epoch {} changes the tasks of {} of {} members",
+                "epoch {} changes the tasks of {} of {}",
                 self.hard.target_epoch,
                 changed.len(),
-                self.hard.members.len()
+                Members(self.hard.members.len())
             ),
         );
     }
@@ -465,7 +475,8 @@ impl Streams {
         }
 
         let told = self.told(member_id);
-        let is_free = |task: &Task, role| self.is_free_for(member_id, task, role);
+        let process_id = &member.profile.process_id;
+        let is_free = |task: &Task, role| self.is_free_for(member_id, process_id, task, role);
         let next = told.step(self.hard.target_epoch, &member.target, owned, is_free);
         if next == told {
             return false;
@@ -478,12 +489,11 @@ impl Streams {
 
     /// Whether a member may take `task` in `role`. A task is active on only one member, and the
     /// threads of a process cannot share it in any roles, because they share one state directory.
-    fn is_free_for(&self, member_id: &Str, task: &Task, role: Role) -> bool {
+    fn is_free_for(&self, member_id: &Str, process_id: &Str, task: &Task, role: Role) -> bool {
         let Some(holders) = self.hard.holders.get(task) else {
             return true;
         };
 
-        let process_id = &self.hard.members[member_id].profile.process_id;
         for holder_id in holders.iter().filter(|holder_id| *holder_id != member_id) {
             let holder = &self.hard.members[holder_id];
             let is_active = holder
@@ -569,7 +579,8 @@ impl Streams {
             statuses.push(StatusCode::StaleTopology.with(detail));
         }
 
-        if self.hard.target_epoch < self.hard.metadata.epoch {
+        // Java's client stops all work on this status, until its next heartbeat (KAFKA-21389).
+        if self.hard.target_epoch < self.hard.metadata.epoch && member.current.assigned.is_empty() {
             let detail = "The next assignment waits for the initial rebalance delay \
                           or the assignment interval.";
             statuses.push(StatusCode::AssignmentDelayed.with(detail));

@@ -488,6 +488,45 @@ fn a_static_member_gets_its_tasks_back_without_a_rebalance() {
 }
 
 #[test]
+fn a_static_member_that_returns_in_another_process_waits_for_the_standbys_there() {
+    let mut world = world_with("words keyed counts");
+    world.change_cluster(|cluster| cluster.config.streams.num_standby_replicas = 1);
+    let [mut first, mut moved] = ["a1", "b2"].map(|id| Thread {
+        instance: Some("i".into()),
+        ..Thread::new(id)
+    });
+    let mut other = Thread::new("b1");
+    for _ in 0..4 {
+        first.beat(&mut world);
+        other.beat(&mut world);
+    }
+    assert_eq!(first.beat(&mut world), "0_0 1_0 (1_1)");
+    assert_eq!(other.beat(&mut world), "0_1 1_1 (1_0)");
+
+    first.epoch = -2;
+    assert_eq!(code(&mut world, first.request()), ErrorCode::None);
+    assert_eq!(moved.beat(&mut world), "0_0");
+
+    for _ in 0..2 {
+        assert_eq!(other.beat(&mut world), "0_1 1_1");
+    }
+    assert_eq!(moved.beat(&mut world), "0_0 1_0");
+}
+
+#[test]
+fn only_a_member_without_tasks_is_told_that_the_assignment_is_delayed() {
+    let mut world = world_with("words keyed counts");
+    world.change_cluster(|cluster| {
+        cluster.config.streams.assignment_interval = Duration::from_secs(1);
+    });
+
+    let mut running = Thread::new("a");
+    assert_eq!(running.beat(&mut world), "0_0 0_1 1_0 1_1");
+    assert_eq!(Thread::new("b").beat(&mut world), "status 5");
+    assert_eq!(running.beat(&mut world), "0_0 0_1 1_0 1_1");
+}
+
+#[test]
 fn a_request_to_shut_down_lasts_until_the_group_is_empty() {
     let (mut world, a, mut b) = two_members();
     send(
