@@ -91,6 +91,10 @@ def new_java() -> Path:
     return _from_conda_forge("java", "JAVA_BIN", "openjdk=21") / "java"
 
 
+def opentofu() -> Path:
+    return _from_conda_forge("opentofu", "OPENTOFU_BIN", "opentofu=1.11.5") / "tofu"
+
+
 def maven() -> str:
     return _in_path("mvn", "apt-get install maven")
 
