@@ -2,7 +2,7 @@
 //! round, so results may depend on them.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::UNIX_EPOCH;
 
@@ -36,6 +36,9 @@ impl FromStr for InputOption {
     fn from_str(text: &str) -> Result<InputOption, String> {
         let (topic, file) = match text.split_once('=') {
             Some((topic, file)) => (topic, Some(file.into())),
+            None if text.contains('.') && Path::new(text).is_file() => {
+                return Err(format!("{text} is a file: write TOPIC={text}"));
+            }
             None => (text, None),
         };
         TopicName::new(topic).map_err(|error| error.to_string())?;

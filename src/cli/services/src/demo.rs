@@ -1,21 +1,23 @@
 //! `milena serve --demo`: a temporary node with a small shop on it.
 //!
-//! The shop is an ordinary client, and asks the SQL server over HTTP. So it needs no feature, and
+//! The shop is an ordinary client, and asks Connect and the SQL server over HTTP. So it needs no feature, and
 //! uses the services that the build has.
 
 use std::future::pending;
 use std::time::Duration;
 
+use milena_admin::quotas;
 use milena_client::{
-    Client, ClientConfig, Consumer, ConsumerConfig, HostPort, NewTopic, OffsetReset, Producer,
-    ProducerConfig, ProducerRecord, TopicName,
+    Client, ClientConfig, ClientError, Consumer, ConsumerConfig, HostPort, NewTopic, OffsetReset,
+    Producer, ProducerConfig, ProducerRecord, ScramMechanism, TopicName, TransactionConfig,
+    TransactionalProducer,
 };
 use milena_config::{ServerConfig, Setting, parse_set};
-use milena_http::{HttpClient, Method, Url};
+use milena_http::{HttpClient, Method, StatusCode, Url};
 use milena_node::services::is_secured;
 use milena_runtime::{Runtime, select};
 use milena_terminal::{Problem, output};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::child::sibling_url;
 use crate::temporary::TemporaryDirectory;
@@ -26,6 +28,7 @@ const LOGGER: &str = "milena::services::demo";
 
 const TOPIC: &str = "orders";
 const GROUP: &str = "billing";
+const WAREHOUSE: &str = "warehouse";
 const CITIES: [&str; 5] = ["Prague", "Vienna", "Berlin", "Merano", "Zurich"];
 /// Each item with its price.
 const ITEMS: [(&str, u64); 4] = [("ink", 4), ("paper", 10), ("stamps", 2), ("pen", 35)];
@@ -48,7 +51,7 @@ const DEFAULTS: [&str; 6] = [
 ];
 
 const RETRY_DELAY: Duration = Duration::from_millis(250);
-const QUERY_TIMEOUT: Duration = Duration::from_secs(120);
+const START_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The data of a demo. Dropping this removes it.
 pub struct Demo {
@@ -129,12 +132,46 @@ impl Demo {
         };
         let shop = client("shop");
         let billing = client(GROUP);
+        let warehouse = client(WAREHOUSE);
 
         select! {
             () = stay_after("producer", sell(&shop)) => {}
             () = stay_after("consumer", bill(&billing)) => {}
+            () = stay_after("warehouse", restock(&warehouse)) => {}
+            () = stay_after("user", limit_user(&shop)) => {}
+            () = stay_after("connector", self.count_visits(runtime)) => {}
             () = stay_after("query", self.introduce(runtime, &broker)) => {}
         }
+    }
+
+    /// Starts a connector that makes up visits of the shop's pages, with a schema if there is a registry.
+    async fn count_visits(&self, runtime: &Runtime) -> Result<(), Problem> {
+        let http = &self.config.http;
+        let connect = sibling_url(http, &http.connect, http.users.first());
+        let Some(connect) = connect.filter(|_| cfg!(feature = "connect-datagen")) else {
+            return Ok(());
+        };
+
+        let mut config = json!({
+            "connector.class": "Datagen",
+            "kafka.topic": "visits",
+            "quickstart": "pageviews",
+            "max.interval": "1000",
+            "key.converter": "StringConverter",
+        });
+        if let Some(registry) = sibling_url(http, &http.registry, None)
+            && http.users.is_empty()
+            && http.tls.is_none()
+        {
+            config["value.converter"] = "AvroConverter".into();
+            config["value.converter.schema.registry.url"] = registry.to_string().into();
+
+            // A task that finds no registry fails for good.
+            call(runtime, registry, Method::GET, "/subjects", None).await?;
+        }
+
+        let path = "/connectors/visits/config";
+        call(runtime, connect, Method::PUT, path, Some(config)).await
     }
 
     /// Starts the query if there is a SQL server, and prints three things to try.
@@ -215,20 +252,66 @@ async fn bill(client: &Client) -> Result<(), Box<dyn std::error::Error>> {
     }
 }
 
-/// Repeats the statements until the server, which is starting, has taken them.
+/// Restocks all items in one transaction, every few seconds.
+async fn restock(client: &Client) -> Result<(), Box<dyn std::error::Error>> {
+    let topic = TopicName::new("restocks")?;
+    let config = TransactionConfig::new(WAREHOUSE);
+    let mut producer = TransactionalProducer::init(client, config).await?;
+    loop {
+        let mut transaction = producer.begin().await?;
+        for (item, _) in ITEMS {
+            let restock = json!({ "item": item, "quantity": 100 });
+            let record = ProducerRecord::new(topic.clone(), restock.to_string()).key(item);
+            transaction.send(record).await?;
+        }
+
+        client.runtime().sleep(Duration::from_secs(1)).await;
+        transaction.commit().await?;
+        client.runtime().sleep(Duration::from_secs(4)).await;
+    }
+}
+
+/// Creates a user with a quota. Nobody knows the password, and no listener asks for one.
+async fn limit_user(client: &Client) -> Result<(), ClientError> {
+    const USER: &str = "auditor";
+
+    let password = client.runtime().entropy.next_u64().to_string();
+    let mechanism = ScramMechanism::ALL[0];
+    client
+        .set_scram_password(USER, mechanism, &password, 4096)
+        .await?;
+
+    let user = quotas::Entity::from([("user".to_owned(), Some(USER.to_owned()))]);
+    let limit = [("consumer_byte_rate".to_owned(), Some(1_048_576.0))];
+    quotas::alter(&client.any_connection().await?, &user, &limit, false).await
+}
+
 async fn start_query(runtime: &Runtime, server: Url) -> Result<(), Problem> {
-    let client = HttpClient::new(runtime, server, QUERY_TIMEOUT);
     let properties = json!({ "auto.offset.reset": "earliest" });
     let request = json!({ "ksql": STATEMENTS, "streamsProperties": properties });
+    call(runtime, server, Method::POST, "/ksql", Some(request)).await
+}
 
-    let deadline = runtime.clock.now().after(QUERY_TIMEOUT);
+/// Repeats a request until the `server`, which is starting, has taken it.
+async fn call(
+    runtime: &Runtime,
+    server: Url,
+    method: Method,
+    path: &str,
+    request: Option<Value>,
+) -> Result<(), Problem> {
+    let client = HttpClient::new(runtime, server, START_TIMEOUT);
+    let deadline = runtime.clock.now().after(START_TIMEOUT);
     loop {
-        let body = ("application/json", request.to_string().into());
-        let (problem, is_final) = match client.send(Method::POST, "/ksql", Some(body)).await {
+        let body = request
+            .as_ref()
+            .map(|json| ("application/json", json.to_string().into()));
+        let (problem, is_final) = match client.send(method.clone(), path, body).await {
             Ok(response) if response.status().is_success() => return Ok(()),
+            // Connect answers with a conflict while its workers rebalance.
             Ok(response) => (
                 String::from_utf8_lossy(response.body()).into_owned(),
-                response.status().is_client_error(),
+                response.status().is_client_error() && response.status() != StatusCode::CONFLICT,
             ),
             Err(error) => (error.to_string(), false),
         };

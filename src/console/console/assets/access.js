@@ -25,12 +25,19 @@ const ENTITY_TYPES = [
 /** Kafka's tools print a default in this way. */
 const DEFAULT = "<default>";
 
-export function accessPage(page) {
+export async function accessPage(page) {
   const actions = [addAclButton(page), passwordButton(page, "Create user"), quotaButton(page, "Set quota")];
   return [
     heading({ title: "Access", actions }),
-    tabs(page, { ACLs: aclList, "Why denied?": permissionCheck, Users: userList, Quotas: quotaList }),
+    tabs(page, { ACLs: aclList, "Why denied?": permissionCheck, Users: userList, Quotas: quotaList }, await usualTab(page)),
   ];
+}
+
+/** Without an authorizer there are no ACLs, but there may be quotas. The tabs show errors themselves. */
+async function usualTab(page) {
+  const first = (list) => page.get(list, { limit: 1 }).catch(() => ({}));
+  const [acls, quotas] = await Promise.all([first("acls"), first("quotas")]);
+  return acls.is_disabled && quotas.total > 0 ? "Quotas" : "ACLs";
 }
 
 function userList(page) {

@@ -62,7 +62,7 @@ export async function clusterPage(page) {
     update(
       figures,
       figure("Brokers", fenced > 0 ? `${cluster.brokers.length - fenced} of ${cluster.brokers.length}` : cluster.brokers.length),
-      figure("Topics", count(cluster.topics)),
+      figure("Topics", count(cluster.topics - cluster.internal_topics)),
       figure("Partitions", count(cluster.partitions)),
       figure("Under-replicated", count(cluster.under_replicated), cluster.under_replicated > 0 ? "warn" : "none"),
       figure("Offline", count(cluster.offline), cluster.offline > 0 ? "bad" : "none"),

@@ -128,7 +128,7 @@ function orderButtons(page, { name, state }) {
 
 function createButton(page) {
   return changeButton(page, "Create connector", "create-connector", () => {
-    const text = lines("name=archive\nconnector.class=FileStreamSink\ntopics=orders\nfile=/tmp/orders.txt", 12);
+    const text = lines("name=archive\nconnector.class=FileStreamSink\ntopics=orders\nfile=/tmp/orders.txt\nkey.converter=StringConverter\nvalue.converter=StringConverter", 12);
 
     function request() {
       const { name, ...settings } = configurationOf(text);

@@ -80,7 +80,7 @@ export function missingService(title, service, flag, alternative) {
 }
 
 /** `builders` maps the name of each tab to the function that builds its content, as for a page. */
-export function tabs(page, builders) {
+export function tabs(page, builders, usual) {
   const names = Object.keys(builders);
   const panel = el("div", { role: "tabpanel" });
   const buttons = names.map((name, at) => el("button", { role: "tab", onclick: () => choose(at) }, name));
@@ -111,7 +111,7 @@ export function tabs(page, builders) {
     }
   }
 
-  open(Math.max(names.indexOf(page.parameters.tab), 0));
+  open(Math.max(names.indexOf(page.parameters.tab ?? usual), 0));
   return el("section", { class: "tabs" }, el("div", { role: "tablist", onkeydown }, buttons), panel);
 }
 

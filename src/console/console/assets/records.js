@@ -103,7 +103,7 @@ class RecordBrowser {
       required: needsPartition,
       value: partition ?? (needsPartition ? 0 : null),
     });
-    this.#where = el("input", { class: "where", spellcheck: "false", placeholder: "amount > 100 AND address->city = 'Prague'", value: where });
+    this.#where = el("input", { class: "where", spellcheck: "false", placeholder: "amount > 100 AND city = 'Prague'", value: where });
     this.#decoders = decoderFields(parameters, () => this.#form.requestSubmit());
 
     const onsubmit = (event) => {

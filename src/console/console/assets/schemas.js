@@ -49,7 +49,7 @@ export async function schemaPage(page) {
   function show(subject) {
     current = subject;
     compared.value = subject.against ?? subject.version;
-    replace(status, badge(subject.format, "info"), faint(`id ${subject.id} · ${plural(subject.versions.length, "version")}`));
+    replace(status, badge(subject.format, "info"), faint(`id ${subject.id} · ${plural(subject.versions.length, "version")}`), subject.compatibility && faint(` · compatibility ${subject.compatibility}`));
     replace(content, listing(subject));
   }
 

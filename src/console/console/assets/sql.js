@@ -31,7 +31,7 @@ export async function sqlPage(page) {
     spellcheck: "false",
     required: true,
     "aria-label": "Statement",
-    placeholder: "SELECT status, COUNT(*) AS orders FROM orders GROUP BY status;",
+    placeholder: "SELECT city, COUNT(*) AS orders FROM orders GROUP BY city;",
     oninput: () => (draft = editor.value),
     onkeydown,
   });

@@ -6,6 +6,7 @@
 pub mod acls;
 pub mod connectors;
 pub mod dead_letters;
+mod internal_topics;
 pub mod keys;
 pub mod migration;
 pub mod offsets;
@@ -18,3 +19,5 @@ pub mod tiering;
 pub mod topics;
 pub mod users;
 pub mod verdict;
+
+pub use internal_topics::is_internal;

@@ -94,6 +94,13 @@ impl FromStr for InitialController {
         let (place, directory) = text.rsplit_once(':').ok_or_else(wrong)?;
         let (id, endpoint) = place.split_once('@').ok_or_else(wrong)?;
         let id: i32 = id.parse().ok().filter(|id| *id >= 0).ok_or_else(wrong)?;
+        if directory.parse::<u16>().is_ok() {
+            return Err(format!(
+                "`{text}` lacks its directory id: create one for each voter with milena random-uuid, \
+                 and write `{text}:DIRECTORY-ID`"
+            ));
+        }
+
         let endpoint =
             Endpoint::parse(endpoint).map_err(|reason| format!("{}: {reason}", wrong()))?;
         let directory: DirectoryId = directory

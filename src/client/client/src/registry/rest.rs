@@ -142,6 +142,13 @@ impl Registry {
         }
     }
 
+    /// The compatibility level of `subject`, or else that of the registry, such as `BACKWARD`.
+    pub async fn compatibility(&self, subject: &str) -> Result<Option<String>, RegistryError> {
+        let path = format!("/config/{}?defaultToGlobal=true", encode(subject));
+        let config: serde_json::Value = self.get(&path).await?;
+        Ok(config["compatibilityLevel"].as_str().map(str::to_owned))
+    }
+
     /// The versions of `subject` that are not deleted, in ascending order.
     pub async fn versions(&self, subject: &str) -> Result<Vec<i32>, RegistryError> {
         self.get(&format!("/subjects/{}/versions", encode(subject)))

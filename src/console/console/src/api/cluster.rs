@@ -65,12 +65,16 @@ pub async fn overview(call: &Call<'_>) -> Result<Json> {
         None
     };
 
+    let topics = cluster.topics.iter();
+    let internal = topics.filter(|(name, topic)| milena_admin::is_internal(name, topic));
+
     Ok(json!({
         "id": cluster.cluster_id,
         "controller": cluster.controller.get(),
         "brokers": all,
         "mirrors": mirrors,
         "topics": cluster.topics.len(),
+        "internal_topics": internal.count(),
         "partitions": health.partitions,
         "under_replicated": health.under_replicated,
         "offline": health.offline,

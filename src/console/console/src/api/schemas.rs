@@ -43,8 +43,12 @@ pub async fn describe(call: &Call<'_>) -> Result<Json> {
         lines = difference(&pretty(&registry, &old).await, &text);
     }
 
+    // A registry may show a user the schemas and not its settings.
+    let compatibility = registry.compatibility(name).await.ok().flatten();
+
     Ok(json!({
         "name": name,
+        "compatibility": compatibility,
         "versions": versions,
         "version": shown.version,
         "id": shown.id,

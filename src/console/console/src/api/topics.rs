@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use milena_access::{Need, Operation};
+use milena_admin::is_internal;
 use milena_client::{Configured, TopicInfo};
 use milena_types::{NodeId, TopicName, TopicPartition};
 use serde_json::{Value as Json, json};
@@ -62,14 +63,6 @@ impl Summary {
             "rate": self.rate,
         })
     }
-}
-
-/// Whether the brokers or a service keep their state in it, as far as its name tells.
-pub fn is_internal(name: &TopicName, topic: &TopicInfo) -> bool {
-    const OF_CONNECT: [&str; 3] = ["connect-configs", "connect-offsets", "connect-status"];
-
-    let name = name.as_str();
-    topic.is_internal || name.starts_with('_') || OF_CONNECT.contains(&name)
 }
 
 pub async fn list(call: &Call<'_>) -> Result<Json> {

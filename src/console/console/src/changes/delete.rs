@@ -69,7 +69,7 @@ impl Deletable {
         call.caller.require(&needs).await?;
 
         let info = call.describe_topic(&name).await?;
-        if is_of_connect(call, name.as_str()) || topics::is_internal(&name, &info) {
+        if is_of_connect(call, name.as_str()) || milena_admin::is_internal(&name, &info) {
             let message = format!("The console deletes nothing of the internal topic {name}.");
             return Err(Error::invalid(message));
         }

@@ -395,8 +395,8 @@ impl ConnectionTask<'_> {
         let is_first = !self.is_in_use && !self.waiting.is_empty() && self.is_established();
         let uses_sasl = self.config.security.protocol().uses_sasl();
         let reason = if is_first && !uses_sasl {
-            "closed by the server at the first request; \
-             if this port requires SASL, set security.protocol, or else try another broker"
+            "closed by the server at the first request: it may have stopped, but \
+             if this port requires SASL, set security.protocol"
         } else {
             "closed by the server"
         };

@@ -9,7 +9,7 @@ pub(super) mod features;
 mod heal;
 pub(super) mod recover;
 mod roll;
-mod sizes;
+pub(super) mod sizes;
 
 use clap::{Args, Subcommand};
 use milena_broker_admin::brokers::CORDONED;
@@ -344,12 +344,17 @@ fn show(quorum: &Quorum, as_json: bool) {
         } else {
             role
         };
+
+        // A leader knows only what a replica has fetched from it.
+        let end = Some(replica.log_end_offset).filter(|end| *end >= 0);
+        let behind = end.map(|end| (leader_end - end).max(0));
+        let cell = |number: Option<i64>| number.map_or("-".to_owned(), |known| known.to_string());
         rows.push(vec![
             replica.replica_id.to_string(),
             role.to_owned(),
             heard(now, replica.last_fetch_timestamp),
-            replica.log_end_offset.to_string(),
-            (leader_end - replica.log_end_offset).max(0).to_string(),
+            cell(end),
+            cell(behind),
             replica.replica_directory_id.to_string(),
         ]);
     }
@@ -363,7 +368,7 @@ fn show(quorum: &Quorum, as_json: bool) {
 /// is down.
 fn heard(now: i64, last_fetch: i64) -> String {
     if last_fetch < 0 {
-        return "never".to_owned();
+        return "not by this leader".to_owned();
     }
 
     match (now - last_fetch).max(0) / 1_000 {

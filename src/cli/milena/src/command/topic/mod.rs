@@ -3,6 +3,7 @@
 
 mod alter;
 pub(super) mod grow;
+mod list;
 mod offsets;
 mod send_back;
 mod tiered;
@@ -237,13 +238,7 @@ pub async fn run(host: &Host, topic: Topic) -> Result<(), Problem> {
             settings::show(&client, Configured::Topic(&name), all, json).await
         }
         Action::List { json, bootstrap } => {
-            let client = bootstrap.client(runtime).await?;
-            let cluster = client
-                .list_topics()
-                .await
-                .map_err(|error| error.to_string())?;
-            list(&cluster, json);
-            Ok(())
+            list::run(&bootstrap.client(runtime).await?, json).await
         }
         Action::Describe {
             names,
@@ -294,7 +289,7 @@ pub(super) async fn create(client: &Client, topic: NewTopic) -> Result<(), Probl
     for created in results {
         match created.result {
             Ok(id) => output::line(format_args!("created {} with id {id}", created.name)),
-            Err(error) => return Err(format!("{}: {error}", created.name)),
+            Err(error) => return Err(error.to_string()),
         };
     }
 
@@ -351,31 +346,6 @@ async fn preview_deletion(client: &Client, name: &TopicName) -> Result<(), Probl
         output::progress(format_args!("the records of {name} could not be counted"));
     }
     Ok(())
-}
-
-fn list(cluster: &Cluster, json: bool) {
-    if json {
-        let topics = cluster
-            .topics
-            .iter()
-            .map(|(name, topic)| summary(name, topic));
-        output::line(Value::Array(topics.collect()));
-        return;
-    }
-
-    // By convention, the topics of brokers and companions begin with an underscore. They come last.
-    let mut topics = Vec::from_iter(&cluster.topics);
-    topics.sort_by_key(|(name, _)| name.as_str().starts_with('_'));
-
-    let mut rows = Vec::new();
-    for (name, topic) in topics {
-        rows.push(vec![
-            name.to_string(),
-            topic.partitions.len().to_string(),
-            topic.id.to_string(),
-        ]);
-    }
-    output::table(&["TOPIC", "PARTITIONS", "ID"], &rows);
 }
 
 fn summary(name: &TopicName, topic: &TopicInfo) -> Value {
