@@ -99,6 +99,10 @@ fn run(cli: Cli) -> Result<(), Problem> {
             Command::SqlServer(options) => milena_services::sql_server::run(&host, options).await,
             #[cfg(feature = "console")]
             Command::Console(options) => milena_services::console::run(&host, options).await,
+            #[cfg(feature = "rest")]
+            Command::RestServer(options) => {
+                milena_services::rest_proxy::run_child(&host, options).await
+            }
             Command::Dev(dev) => command::dev::run(&host, dev).await,
             Command::TestBroker(options) => milena_services::test_broker::run(&host, options).await,
             Command::Probe(options) => command::probe::run(&runtime, options).await,

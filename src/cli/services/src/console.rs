@@ -122,7 +122,7 @@ impl RunConsole {
             registry_owner: None,
             connect: url(&http.connect),
             sql: url(&http.sql),
-            connect_topics: connect_topics(&http)?,
+            connect_topics: child::connect_topics(&http)?,
             clusters: Vec::new(),
         };
         let clusters = vec![Cluster {
@@ -221,17 +221,6 @@ impl RunConsole {
         milena_terminal::logging::audit_to(settings.get("milena.audit.log"))?;
         HttpConfig::new(&settings).map_err(|error| error.to_string())
     }
-}
-
-/// The topics for configurations and errors that the file of the node's Connect worker names.
-fn connect_topics(http: &HttpConfig) -> Result<Vec<String>, Problem> {
-    let mut topics = Vec::new();
-    for Setting { key, value, .. } in sources::read_settings(http.connect_config.as_deref())? {
-        if key == "config.storage.topic" || key == "status.storage.topic" {
-            topics.push(value.trim().to_owned());
-        }
-    }
-    Ok(topics)
 }
 
 /// Runs until SIGINT or SIGTERM.

@@ -1,6 +1,6 @@
-//! The Schema Registry, Connect, the SQL server and the console: the commands that run them, and
-//! how `milena serve` keeps them running as its children. `milena test-broker` runs them beside
-//! a temporary broker.
+//! The Schema Registry, Connect, the SQL server, the REST proxy and the console: the commands that
+//! run them, and how `milena serve` keeps them running as its children. `milena test-broker` runs
+//! them beside a temporary broker.
 //!
 //! Users select loggers by name, so each `LOGGER` here lies below the binary's `milena::`.
 
@@ -24,6 +24,8 @@ mod node_login;
 mod own_secrets;
 #[cfg(feature = "registry")]
 pub mod registry;
+#[cfg(feature = "rest")]
+pub mod rest_proxy;
 #[cfg(feature = "sql")]
 pub mod sql_server;
 #[cfg(feature = "sql")]

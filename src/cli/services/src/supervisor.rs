@@ -100,6 +100,15 @@ const SERVICES: &[Service] = &[
         check: |_| Err(milena_terminal::missing_feature("sql")),
     },
     Service {
+        command: "rest-server",
+        title: "the REST proxy",
+        addresses: |http| &http.rest,
+        #[cfg(feature = "rest")]
+        check: |_| Ok(()),
+        #[cfg(not(feature = "rest"))]
+        check: |_| Err(milena_terminal::missing_feature("rest")),
+    },
+    Service {
         command: "console",
         title: "the console",
         addresses: |http| &http.console,
@@ -205,8 +214,8 @@ impl Companions {
             if service.command == "sql-server" {
                 settings.push(json!(["log.dirs", config.log_dirs.join(",")]));
             }
-            // The console keeps SQL away from the topics that this file names.
-            if service.command == "console"
+            // The console and the REST proxy guard the topics that this file names.
+            if matches!(service.command, "console" | "rest-server")
                 && !config.http.connect.is_empty()
                 && let Some(file) = &config.http.connect_config
             {

@@ -15,7 +15,9 @@ use milena_security::{Identity, Principal};
 use milena_wire::{ApiKey, Str};
 
 /// The names of the services.
-pub(crate) const NAMES: [&str; 6] = ["registry", "connect", "sql", "console", "backup", "setup"];
+pub(crate) const NAMES: [&str; 7] = [
+    "registry", "connect", "sql", "console", "backup", "setup", "rest",
+];
 
 /// The service that copies for mirrors, in the process of the node.
 pub(crate) const MIRROR: &str = "mirror";

@@ -21,6 +21,7 @@ const ROWS: &[&[&str]] = &[
         "src/streams",
         "src/sql",
         "src/console",
+        "src/rest",
     ],
     &["src/cli"],
     &["sim/cluster"],

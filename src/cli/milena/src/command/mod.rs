@@ -116,6 +116,10 @@ pub enum Command {
     /// Run the backup of a node, as its child
     #[command(hide = true)]
     BackupServer(milena_services::backup::RunChild),
+    /// Run the REST proxy of a node, as its child
+    #[cfg(feature = "rest")]
+    #[command(hide = true)]
+    RestServer(milena_services::rest_proxy::RunChild),
     /// Run the node of `milena backup rehearse`, as its child
     #[command(hide = true)]
     RehearsalNode,

@@ -17,8 +17,8 @@ pub(super) static KEYS: &[Key] = &[
     .supported("Whether everyone may use a resource that has no ACL."),
     key("http.listeners", Kind::List, Text(""), Items).supported(
         "The HTTP services to start, each with its address, such as metrics://127.0.0.1:9404, \
-         registry://127.0.0.1:8081, connect://127.0.0.1:8083, sql://127.0.0.1:8088 or \
-         console://127.0.0.1:8080.",
+         registry://127.0.0.1:8081, connect://127.0.0.1:8083, sql://127.0.0.1:8088, \
+         rest://127.0.0.1:8082 or console://127.0.0.1:8080.",
     ),
     key("java.security.auth.login.config", Kind::Text, Null, Any)
         .internal()

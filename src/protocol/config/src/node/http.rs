@@ -28,6 +28,8 @@ pub struct HttpConfig {
     pub sql: Vec<Endpoint>,
     /// `milena.sql.config`.
     pub sql_config: Option<String>,
+    /// The addresses of the REST proxy in `http.listeners`.
+    pub rest: Vec<Endpoint>,
     /// The addresses of the console in `http.listeners`.
     pub console: Vec<Endpoint>,
     /// `milena.console.allow.changes`.
@@ -94,6 +96,7 @@ impl HttpConfig {
         let mut registry = Vec::new();
         let mut connect = Vec::new();
         let mut sql = Vec::new();
+        let mut rest = Vec::new();
         let mut console = Vec::new();
         for text in settings.value(LISTENERS).list() {
             let (service, endpoint) =
@@ -103,6 +106,7 @@ impl HttpConfig {
                 Service::Registry => registry.push(endpoint),
                 Service::Connect => connect.push(endpoint),
                 Service::Sql => sql.push(endpoint),
+                Service::Rest => rest.push(endpoint),
                 Service::Console => console.push(endpoint),
             }
         }
@@ -117,6 +121,7 @@ impl HttpConfig {
             connect_config: settings.get("milena.connect.config").map(str::to_owned),
             sql,
             sql_config: settings.get("milena.sql.config").map(str::to_owned),
+            rest,
             console,
             console_allows_changes: flag(settings, "milena.console.allow.changes"),
             console_base_path: settings.get("milena.console.base.path").map(str::to_owned),
@@ -151,13 +156,13 @@ enum Service {
     Registry,
     Connect,
     Sql,
+    Rest,
     Console,
 }
 
 /// The service and its address.
 fn listener(text: &str) -> Result<(Service, Endpoint), String> {
-    const EXPECTED: &str =
-        "expected metrics://, registry://, connect://, sql:// or console://, and host:port";
+    const EXPECTED: &str = "expected metrics://, registry://, connect://, sql://, rest:// or console://, and host:port";
 
     let (name, address) = text
         .split_once("://")
@@ -167,6 +172,7 @@ fn listener(text: &str) -> Result<(Service, Endpoint), String> {
         "registry" => Service::Registry,
         "connect" => Service::Connect,
         "sql" => Service::Sql,
+        "rest" => Service::Rest,
         "console" => Service::Console,
         _ => return Err(format!("`{name}` is not a service; {EXPECTED}")),
     };
