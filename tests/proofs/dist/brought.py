@@ -134,7 +134,9 @@ def check_commands_for_strimzi(engine: Engine) -> None:
     start = f"bin/kafka-server-start.sh config/server.properties --override advertised.listeners=PLAINTEXT://{BROKER}"
     formatting = "./bin/kafka-storage.sh format --standalone -t $(./bin/kafka-storage.sh random-uuid) -c ./config/server.properties"
     zookeeper = {"command": ["bin/zookeeper-server-start.sh", "config/zookeeper.properties"]}
-    for script in [start, f"{formatting} && {start}"]:
+    # Kafka 3's quick start has another file, which needs no flag for the voters.
+    of_kafka_3 = f"{formatting} && {start}".replace(" --standalone", "").replace("config/server", "config/kraft/server")
+    for script in [start, f"{formatting} && {start}", of_kafka_3]:
         with Project(engine, {"zookeeper": zookeeper, "broker": {"command": ["sh", "-c", script]}}) as project:
             project.up()
             stock_client.write_and_read(BROKER, "relative")

@@ -106,6 +106,18 @@ pub fn add(settings: &mut Settings, host: &str, address_of: fn(&str) -> String) 
     }
 }
 
+/// Kafka 3's example for KRaft makes the node the only voter. A node with roles or a quorum of its own
+/// may be one of several, and must not found a cluster by itself.
+pub fn is_example_of_kafka_3(settings: &Settings) -> bool {
+    let own = [
+        ROLES,
+        "controller.quorum.voters",
+        "controller.quorum.bootstrap.servers",
+    ];
+    settings.file.path.ends_with("kraft/server.properties")
+        && !own.iter().any(|key| settings.has(key))
+}
+
 /// Kafka's quick start relies on the controller in its example file.
 pub fn add_example_controller(settings: &mut Settings) {
     let advertised = settings.get(ADVERTISED).unwrap_or_default();

@@ -111,10 +111,21 @@ fn storage(arguments: &[String]) -> Result<Command, Refusal> {
         let (mut settings, _) = prepare(file)?;
         if arguments.iter().any(|word| word == "--standalone") {
             defaults::add_example_controller(&mut settings);
+        } else if formats_without_voters(arguments) && defaults::is_example_of_kafka_3(&settings) {
+            defaults::add_example_controller(&mut settings);
+            command.arg("--standalone");
         }
         hand_over(&settings, &mut command);
     }
     Ok(command)
+}
+
+/// Whether `arguments` are those of a `format` that leaves the first voters to the settings.
+fn formats_without_voters(arguments: &[String]) -> bool {
+    // The tool also takes the start of a flag.
+    let choices = ["-s", "-I", "-N", "--sta", "--in", "--no"];
+    let chooses = |word: &String| choices.iter().any(|start| word.starts_with(start));
+    arguments.first().is_some_and(|action| action == "format") && !arguments.iter().any(chooses)
 }
 
 /// Returns the settings, and the first data directory. `file` is the one that the command names.
