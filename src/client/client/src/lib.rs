@@ -110,7 +110,10 @@ pub use groups::{GroupFilter, GroupListing, GroupState, GroupType, MemberRef, Un
 pub use metadata::{Cluster, PartitionInfo, TopicInfo};
 pub use producer::partitioner::{murmur2, partition_of_key};
 pub use producer::{Delivered, Delivery, Payload, Producer, ProducerRecord};
-pub use properties::{ClientProperties, ConsumerProperties, ProducerProperties, PropertyError};
+pub use properties::{
+    ClientProperties, ConsumerProperties, ProducerProperties, PropertyError,
+    ShareConsumerProperties,
+};
 pub use share::{
     AcknowledgeError, Acknowledgement, AcquireMode, ShareConsumer, ShareConsumerConfig, ShareRecord,
 };

@@ -6,8 +6,8 @@ use milena_runtime::Runtime;
 use milena_types::parse_iso_duration;
 
 use crate::{
-    Acks, Assignor, Client, ClientConfig, Compression, ConsumerConfig, GroupProtocol, HostPort,
-    Isolation, OffsetReset, ProducerConfig, Security,
+    Acks, AcquireMode, Assignor, Client, ClientConfig, Compression, ConsumerConfig, GroupProtocol,
+    HostPort, Isolation, OffsetReset, ProducerConfig, Security, ShareConsumerConfig,
 };
 #[cfg(feature = "security")]
 use crate::{InvalidSecurity, SecuritySettings};
@@ -124,6 +124,17 @@ pub struct ConsumerProperties {
     pub config: ConsumerConfig,
     /// `group.protocol` and `group.remote.assignor`.
     pub protocol: GroupProtocol,
+}
+
+/// The settings of a share consumer, read from Kafka's property names. The fields of
+/// [`ShareConsumerConfig`] and [`ClientConfig`] name the keys.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ShareConsumerProperties {
+    /// The settings of its client.
+    pub client: ClientProperties,
+    /// The settings of the consumer.
+    pub config: ShareConsumerConfig,
 }
 
 impl ProducerProperties {
@@ -258,6 +269,34 @@ impl ConsumerProperties {
             config,
             protocol,
         })
+    }
+}
+
+impl ShareConsumerProperties {
+    /// Reads pairs of key and value. If a key is repeated, its last value counts.
+    pub fn parse(
+        properties: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<str>)>,
+    ) -> Result<ShareConsumerProperties, PropertyError> {
+        let mut client = ClientProperties::default();
+        let mut config = ShareConsumerConfig::new("");
+        for (key, value) in properties {
+            let property = Property::new(key.as_ref(), value.as_ref());
+            match property.key {
+                "group.id" => config.group = property.name()?,
+                "max.poll.records" => config.max_records = property.positive()? as usize,
+                "share.acquire.mode" => config.acquire_mode = property.acquire_mode()?,
+                "fetch.max.wait.ms" => config.max_wait = property.millis()?,
+                "fetch.max.bytes" => config.max_bytes = property.positive()?,
+                _ => client.set(property)?,
+            }
+        }
+        client.check()?;
+
+        if config.group.is_empty() {
+            let key = "group.id".to_owned();
+            return Err(PropertyError::MissingKey { key });
+        }
+        Ok(ShareConsumerProperties { client, config })
     }
 }
 
@@ -441,6 +480,14 @@ impl<'a> Property<'a> {
             ("consumer", GroupProtocol::Consumer { assignor: None }),
         ];
         self.one_of(choices, "classic or consumer")
+    }
+
+    fn acquire_mode(self) -> Result<AcquireMode, PropertyError> {
+        let choices = [
+            ("batch_optimized", AcquireMode::BatchOptimized),
+            ("record_limit", AcquireMode::RecordLimit),
+        ];
+        self.one_of(choices, "batch_optimized or record_limit")
     }
 
     fn isolation(self) -> Result<Isolation, PropertyError> {

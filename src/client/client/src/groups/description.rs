@@ -144,7 +144,9 @@ impl Client {
         })
     }
 
-    fn describe_share_groups<'a>(
+    /// Describes share groups, with a result for each: `GROUP_ID_NOT_FOUND` if it does not exist or
+    /// has another type.
+    pub fn describe_share_groups<'a>(
         &'a self,
         groups: &'a [String],
     ) -> BoxFuture<'a, Result<PerGroup<GroupDescription>, ClientError>> {

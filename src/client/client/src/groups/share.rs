@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_runtime::BoxFuture;
-use milena_types::{ErrorCode, Offset, PartitionIndex, TopicName, TopicPartition};
+use milena_types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName, TopicPartition};
 use milena_wire::Str;
 use milena_wire::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition,
@@ -29,6 +29,8 @@ pub struct ShareOffset {
     pub start: Option<Offset>,
     /// The number of unfinished records, if the broker knows it.
     pub lag: Option<u64>,
+    /// The epoch of the leader that has stored the state, if the broker reports it.
+    pub leader_epoch: Option<LeaderEpoch>,
 }
 
 /// The offsets of a share group.
@@ -175,6 +177,8 @@ fn of_group(group: &DescribeShareGroupOffsetsResponseGroup) -> Result<ShareOffse
             let offset = ShareOffset {
                 start: (result.start_offset >= 0).then_some(Offset(result.start_offset)),
                 lag: u64::try_from(result.lag).ok(),
+                leader_epoch: (result.leader_epoch >= 0)
+                    .then_some(LeaderEpoch(result.leader_epoch)),
             };
             offsets.insert(partition, offset);
         }

@@ -25,6 +25,10 @@ pub struct StreamsGroupDescription {
     pub group: GroupDescription,
     /// The topology of the application.
     pub topology: StreamsTopology,
+    /// The epoch of the topology; `None` if no member has sent one yet.
+    pub topology_epoch: Option<i32>,
+    /// The epoch of the group for which the target assignment was computed.
+    pub assignment_epoch: i32,
     /// The processes and tasks of the members, by member id.
     pub members: BTreeMap<String, StreamsGroupMember>,
 }
@@ -41,6 +45,8 @@ pub struct StreamsGroupMember {
     pub tasks: Tasks,
     /// The tasks that it will have at the end of the rebalance.
     pub target: Tasks,
+    /// Whether it speaks the classic protocol.
+    pub is_classic: bool,
 }
 
 impl Client {
@@ -180,6 +186,8 @@ fn read(
             members: sorted(group.members.iter().map(group_member)),
         },
         topology,
+        topology_epoch: group.topology.as_ref().map(|topology| topology.epoch),
+        assignment_epoch: group.assignment_epoch,
         members,
     })
 }
@@ -204,6 +212,7 @@ fn streams_member(member: &described::Member) -> StreamsGroupMember {
         }),
         tasks: tasks(&member.assignment),
         target: tasks(&member.target_assignment),
+        is_classic: member.is_classic,
     }
 }
 

@@ -63,12 +63,24 @@ impl Client {
         &'a self,
         partitions: &'a BTreeSet<TopicPartition>,
     ) -> BoxFuture<'a, Result<BTreeMap<TopicPartition, Vec<ProducerState>>, ClientError>> {
+        self.describe_producers_at(None, partitions)
+    }
+
+    /// Like [`Client::describe_producers`], according to the replicas on `broker` if one is given.
+    pub fn describe_producers_at<'a>(
+        &'a self,
+        broker: Option<NodeId>,
+        partitions: &'a BTreeSet<TopicPartition>,
+    ) -> BoxFuture<'a, Result<BTreeMap<TopicPartition, Vec<ProducerState>>, ClientError>> {
         Box::pin(async move {
             let mut found = Producers::new();
             let all: Vec<&TopicPartition> = partitions.iter().collect();
             for chunk in all.chunks(PARTITIONS_PER_REQUEST) {
                 let mut retry = self.retry("describing producers");
-                while let Err(error) = self.describe_producers_once(chunk, &mut found).await {
+                while let Err(error) = self
+                    .describe_producers_once(broker, chunk, &mut found)
+                    .await
+                {
                     retry.after(error, None).await?;
                 }
             }
@@ -78,6 +90,7 @@ impl Client {
 
     async fn describe_producers_once(
         &self,
+        broker: Option<NodeId>,
         partitions: &[&TopicPartition],
         found: &mut Producers,
     ) -> Result<(), ClientError> {
@@ -91,8 +104,11 @@ impl Client {
 
         let mut by_node: BTreeMap<NodeId, Vec<TopicRequest>> = BTreeMap::new();
         for partition in partitions {
-            let leader = self.known_leader(partition).await?;
-            let topics = by_node.entry(leader.node).or_default();
+            let node = match broker {
+                Some(broker) => broker,
+                None => self.known_leader(partition).await?.node,
+            };
+            let topics = by_node.entry(node).or_default();
             let name = Str::from(&partition.topic);
             let index = partition.partition.get();
 
@@ -228,22 +244,35 @@ impl Client {
         &self,
         hanging: &HangingTransaction,
     ) -> Result<(), ClientError> {
-        let HangingTransaction {
-            partition,
-            producer,
-            start,
-        } = hanging;
+        let producer = &hanging.producer;
+        self.write_abort_marker(
+            &hanging.partition,
+            producer.id,
+            producer.epoch,
+            producer.coordinator_epoch,
+        )
+        .await
+    }
 
+    /// Aborts the open transaction of a producer in one partition, without asking its coordinator.
+    /// If the producer commits it later, the records in this partition are missing from it.
+    pub async fn write_abort_marker(
+        &self,
+        partition: &TopicPartition,
+        producer: ProducerId,
+        epoch: ProducerEpoch,
+        coordinator_epoch: i32,
+    ) -> Result<(), ClientError> {
         let marker = WritableTxnMarker {
-            producer_id: producer.id.get(),
-            producer_epoch: producer.epoch.get(),
+            producer_id: producer.get(),
+            producer_epoch: epoch.get(),
             transaction_result: false,
             topics: vec![WritableTxnMarkerTopic {
                 name: Str::from(&partition.topic),
                 partition_indexes: vec![partition.partition.get()],
                 ..Default::default()
             }],
-            coordinator_epoch: producer.coordinator_epoch.max(0),
+            coordinator_epoch: coordinator_epoch.max(0),
             ..Default::default()
         };
 
@@ -252,7 +281,7 @@ impl Client {
             ..Default::default()
         };
 
-        let what = || format!("aborting the transaction at offset {start} of {partition}");
+        let what = || format!("aborting the transaction of producer {producer} in {partition}");
         let mut retry = self.retry_change(what());
         loop {
             let attempt = async {
