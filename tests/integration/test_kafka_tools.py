@@ -2,10 +2,11 @@
 
 import json
 import os
+import re
 import shlex
 import shutil
 
-from harness import programs
+from harness import programs, scenes
 from harness.cluster import Cluster
 from harness.lab import Lab, Process, free_port, run
 from harness.secured import SecuredCluster
@@ -56,6 +57,9 @@ def test_what_a_tool_lacks_is_refused_by_name(cluster: Cluster) -> None:
         ("kafka-console-producer --topic t --producer-property security.protocl=SSL", "security.protocl"),
         ("kafka-console-consumer --topic t --formatter Mine", "--formatter"),
         ("kafka-consumer-groups --delete --group g --dry-run", "--dry-run"),
+        ("kafka-streams-groups --describe --group g --topology", "--topology"),
+        ("kafka-share-groups --delete-offsets --group g --topic t --all-topics", "--all-topics"),
+        ("kafka-console-share-consumer --topic t --command-property isolation.level=read_committed", "isolation.level"),
     ]:
         ended = call(cluster, line)
         assert (ended.code, ended.output) == (1, "")
@@ -66,6 +70,76 @@ def printed(cluster: Cluster, line: str, stdin: str = "") -> str:
     ended = call(cluster, line, stdin)
     assert ended.code == 0, f"{line}: {ended}"
     return ended.output
+
+
+def rows(table: str) -> list[list[str]]:
+    """The cells below the heading."""
+    return [line.split() for line in table.strip().splitlines()[1:]]
+
+
+def test_a_share_group(lab: Lab) -> None:
+    cluster = Cluster(lab, settings=scenes.SETTINGS)
+    cluster.milena("topic", "create", "jobs", "--partitions", "1")
+    cluster.milena("produce", "jobs", stdin="a\nb\nc\n")
+    assert rows(printed(cluster, "kafka-share-groups --reset-offsets --group g --topic jobs --to-offset 1 --execute")) == [["g", "jobs", "0", "1"]]
+
+    consumer = "kafka-console-share-consumer --topic jobs --group g --max-messages 1 --property print.delivery=true"
+    assert printed(cluster, f"{consumer} --release") == "Delivery:1\tb\n"
+    assert printed(cluster, consumer) == "Delivery:2\tb\n"
+    # The group gets a record again that could not be printed.
+    assert call(cluster, f"{consumer} --value-deserializer LongDeserializer").code == 1
+    assert printed(cluster, f"{consumer} --reject") == "Delivery:2\tc\n"
+    assert rows(printed(cluster, "kafka-share-groups --describe --group g")) == [["g", "jobs", "0", "3", "0"]]
+
+    printed(cluster, "kafka-consumer-groups --reset-offsets --group other --topic jobs --to-earliest --execute")
+    assert rows(printed(cluster, "kafka-groups --list --share")) == [["g", "Share", "share"]]
+    assert "Group 'other' is not a share group" in printed(cluster, "kafka-share-groups --delete --group g --group other")
+    assert rows(printed(cluster, "kafka-groups --list")) == [["other", "Classic"]]
+
+
+def test_a_streams_group(lab: Lab) -> None:
+    cluster = Cluster(lab, settings=scenes.SETTINGS)
+    cluster.milena("topic", "create", "words", "--partitions", "1")
+    cluster.milena("produce", "words", stdin="a\nb\n")
+    scenes.join_streams_group(cluster, "app", "words")
+    assert ["app", "words", "0", "2"] in rows(printed(cluster, "kafka-streams-groups --describe --group app"))
+    assert "ACTIVE: 0:[0]; 1:[0];" in printed(cluster, "kafka-streams-groups --describe --group app --members")
+
+    # Nothing is deleted while the group runs, or after a refused reset.
+    topics = printed(cluster, "kafka-topics --list")
+    deletion = "kafka-streams-groups --delete --group app --delete-all-internal-topics"
+    assert "is not EMPTY" in printed(cluster, deletion)
+    scenes.leave_streams_group(cluster, "app")
+    reset = "kafka-streams-groups --reset-offsets --group app --input-topic words --to-earliest --execute --delete-all-internal-topics"
+    assert "not part of the group" in printed(cluster, reset)
+    assert printed(cluster, "kafka-topics --list") == topics
+
+    printed(cluster, deletion)
+    assert printed(cluster, "kafka-topics --list --exclude-internal") == "app-history\nwords\n"
+    assert call(cluster, "kafka-streams-groups --describe --group app").code == 1
+
+
+def test_transactions_and_features(lab: Lab) -> None:
+    cluster = Cluster(lab, settings=scenes.SETTINGS)
+    cluster.milena("topic", "create", "ledger", "--partitions", "1")
+    scenes.write_in_transaction(cluster, 7001, "ledger")
+    scenes.begin_transaction(cluster, "billing", "ledger")
+
+    def output_of(tool: str, line: str) -> str:
+        ended = run_tool([tool, "--bootstrap-server", cluster.bootstrap, *line.split()])
+        assert ended.code == 0, f"{line}: {ended}"
+        return ended.output
+
+    [hanging] = rows(output_of("kafka-transactions", "find-hanging --broker-id 1 --max-transaction-timeout 0"))
+    assert hanging[:6] == ["ledger", "0", "7001", "0", "-1", "0"]
+    assert rows(output_of("kafka-transactions", "describe --transactional-id billing"))[0][-1] == "ledger-0"
+    output_of("kafka-transactions", "abort --topic ledger --partition 0 --start-offset 0")
+    output_of("kafka-transactions", "forceTerminateTransaction --transactionalId billing")
+    assert [row[-1] for row in rows(output_of("kafka-transactions", "describe-producers --topic ledger --partition 0"))] == ["None", "None"]
+
+    assert output_of("kafka-features", "disable --feature share.version --dry-run") == "share.version can be disabled.\n"
+    assert output_of("kafka-features", "downgrade --feature share.version=1") == "share.version was downgraded to 1.\n"
+    until("the new level", lambda: re.search(r"share\.version .* FinalizedVersionLevel: 1 ", output_of("kafka-features", "describe")))
 
 
 def test_a_runbook(lab: Lab) -> None:

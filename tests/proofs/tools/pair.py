@@ -22,19 +22,24 @@ CLASSES = {
     "configs": "org.apache.kafka.tools.ConfigCommand",
     "console-consumer": "org.apache.kafka.tools.consumer.ConsoleConsumer",
     "console-producer": "org.apache.kafka.tools.ConsoleProducer",
+    "console-share-consumer": "org.apache.kafka.tools.consumer.ConsoleShareConsumer",
     "consumer-groups": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
     "consumer-perf-test": "org.apache.kafka.tools.ConsumerPerformance",
     "delete-records": "org.apache.kafka.tools.DeleteRecordsCommand",
     "dump-log": "org.apache.kafka.tools.DumpLogSegments",
     "features": "org.apache.kafka.tools.FeatureCommand",
     "get-offsets": "org.apache.kafka.tools.GetOffsetShell",
+    "groups": "org.apache.kafka.tools.GroupsCommand",
     "leader-election": "org.apache.kafka.tools.LeaderElectionCommand",
     "log-dirs": "org.apache.kafka.tools.LogDirsCommand",
     "metadata-quorum": "org.apache.kafka.tools.MetadataQuorumCommand",
     "producer-perf-test": "org.apache.kafka.tools.ProducerPerformance",
     "reassign-partitions": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
+    "share-groups": "org.apache.kafka.tools.consumer.group.ShareGroupCommand",
     "storage": "kafka.tools.StorageTool",
+    "streams-groups": "org.apache.kafka.tools.streams.StreamsGroupCommand",
     "topics": "org.apache.kafka.tools.TopicCommand",
+    "transactions": "org.apache.kafka.tools.TransactionsCommand",
 }
 
 # The differences that docs/reference/kafka-tools.md lists.
@@ -47,7 +52,10 @@ LEFT_OUT = [
     r"java\.util\.concurrent\.ExecutionException: ",
 ]
 # Kafka prints these in the order of a hash map.
-UNORDERED = r"^acls|^(topics|configs) .*--describe|--reset-offsets|^consumer-groups .*--list|api-versions|endpoints|mapping|^delete-rec|^leader"
+UNORDERED = (
+    r"^acls|^(topics|configs) .*--describe|--reset-offsets|^consumer-groups .*--list|api-versions|endpoints|mapping|^delete-rec|^leader"
+    r"|^groups|^(share|streams)-groups .*--list|^streams-groups .*--describe|^transactions .*(list|producers|hanging)"
+)
 
 
 def draw(count: int, *templates: str) -> Iterator[str]:

@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 
 use milena_client::Client;
 use milena_wire::Str;
+use milena_wire::messages::api_versions_response::ApiVersionsResponse;
 use milena_wire::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 
 use crate::error::Error;
@@ -46,7 +47,11 @@ pub struct Update {
 pub async fn list(client: &Client) -> Result<BTreeMap<String, Feature>, Error> {
     let versions = ask_any(client, &api_versions()).await?;
     check(versions.error_code, None)?;
+    Ok(named_in(&versions))
+}
 
+/// The features that a node has named in its answer.
+pub fn named_in(versions: &ApiVersionsResponse) -> BTreeMap<String, Feature> {
     let mut features: BTreeMap<String, Feature> = BTreeMap::new();
     for supported in &versions.supported_features {
         let feature = features.entry(supported.name.to_string()).or_default();
@@ -58,27 +63,31 @@ pub async fn list(client: &Client) -> Result<BTreeMap<String, Feature>, Error> {
             .or_default()
             .level = finalized.max_version_level;
     }
-    Ok(features)
+    features
 }
 
 /// Makes the `updates`, or with `validate_only` lets the controller check them.
 pub async fn update(client: &Client, updates: &[Update], validate_only: bool) -> Result<(), Error> {
-    let keys = updates.iter().map(|update| FeatureUpdateKey {
-        feature: Str::copy_from(&update.name),
-        max_version_level: update.level,
-        upgrade_type: update.direction as i8,
-        ..Default::default()
-    });
-    let request = UpdateFeaturesRequest {
-        feature_updates: keys.collect(),
-        validate_only,
-        ..Default::default()
-    };
-
+    let request = update_request(updates, validate_only);
     let response = ask_any(client, &request).await?;
     check(response.error_code, response.error_message.as_ref())?;
     for result in &response.results {
         check(result.error_code, result.error_message.as_ref())?;
     }
     Ok(())
+}
+
+/// The request of [`update`].
+pub fn update_request(updates: &[Update], validate_only: bool) -> UpdateFeaturesRequest {
+    let keys = updates.iter().map(|update| FeatureUpdateKey {
+        feature: Str::copy_from(&update.name),
+        max_version_level: update.level,
+        upgrade_type: update.direction as i8,
+        ..Default::default()
+    });
+    UpdateFeaturesRequest {
+        feature_updates: keys.collect(),
+        validate_only,
+        ..Default::default()
+    }
 }

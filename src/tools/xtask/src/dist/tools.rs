@@ -2,25 +2,31 @@
 
 use super::tree::Tree;
 
-const TOOLS: [&str; 18] = [
+const TOOLS: [&str; 24] = [
     "kafka-acls",
     "kafka-broker-api-versions",
     "kafka-cluster",
     "kafka-configs",
     "kafka-console-consumer",
     "kafka-console-producer",
+    "kafka-console-share-consumer",
     "kafka-consumer-groups",
     "kafka-consumer-perf-test",
     "kafka-delete-records",
     "kafka-dump-log",
+    "kafka-features",
     "kafka-get-offsets",
+    "kafka-groups",
     "kafka-leader-election",
     "kafka-log-dirs",
     "kafka-metadata-quorum",
     "kafka-producer-perf-test",
     "kafka-reassign-partitions",
+    "kafka-share-groups",
     "kafka-storage",
+    "kafka-streams-groups",
     "kafka-topics",
+    "kafka-transactions",
 ];
 
 const SCRIPT: &[u8] = include_bytes!("../../../../../deploy/tool.sh");

@@ -36,7 +36,8 @@ pub fn parse(tools: Command, name: &str, arguments: &[OsString]) -> Result<ArgMa
         }
     }
 
-    if is_lenient && line.iter().any(|word| word == "--version") {
+    let has_version = is_lenient || name == "kafka-transactions";
+    if has_version && line.iter().any(|word| word == "--version") {
         output::line(VERSION);
         return Err(ExitCode::SUCCESS);
     }

@@ -14,6 +14,7 @@ mod delete_records;
 mod dump;
 mod election;
 mod failure;
+mod features;
 mod groups;
 mod java;
 mod json_file;
@@ -23,11 +24,13 @@ mod perf;
 mod properties;
 mod quorum;
 mod reassign;
+mod releases;
 mod session;
 mod storage;
 mod stored;
 mod table;
 mod topics;
+mod transactions;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -49,19 +52,25 @@ enum Tool {
     KafkaConfigs(configs::Configs),
     KafkaConsoleConsumer(console::consumer::Consume),
     KafkaConsoleProducer(console::producer::Produce),
-    KafkaConsumerGroups(groups::Groups),
+    KafkaConsoleShareConsumer(console::share_consumer::ShareConsume),
+    KafkaConsumerGroups(groups::consumer::ConsumerGroups),
     KafkaConsumerPerfTest(perf::consumer::ConsumerTest),
     KafkaDeleteRecords(delete_records::DeleteRecords),
     KafkaDumpLog(dump::DumpLog),
+    KafkaFeatures(features::Features),
     KafkaGetOffsets(offsets::GetOffsets),
+    KafkaGroups(groups::list::AllGroups),
     KafkaLeaderElection(election::Election),
     KafkaLogDirs(log_dirs::LogDirs),
     KafkaMetadataQuorum(quorum::MetadataQuorum),
     KafkaProducerPerfTest(perf::producer::ProducerTest),
     KafkaReassignPartitions(reassign::Reassign),
+    KafkaShareGroups(groups::share::ShareGroups),
     #[command(subcommand)]
     KafkaStorage(storage::Storage),
+    KafkaStreamsGroups(groups::streams::StreamsGroups),
     KafkaTopics(topics::Topics),
+    KafkaTransactions(transactions::Transactions),
     #[command(subcommand)]
     Cub(cub::Cub),
 }
@@ -109,18 +118,26 @@ fn run(tool: Tool) -> Outcome {
             Tool::KafkaConfigs(options) => configs::run(runtime, options).await,
             Tool::KafkaConsoleConsumer(options) => console::consumer::run(&host, options).await,
             Tool::KafkaConsoleProducer(options) => console::producer::run(&host, options).await,
-            Tool::KafkaConsumerGroups(options) => groups::run(runtime, options).await,
+            Tool::KafkaConsoleShareConsumer(options) => {
+                console::share_consumer::run(&host, options).await
+            }
+            Tool::KafkaConsumerGroups(options) => groups::consumer::run(runtime, options).await,
             Tool::KafkaConsumerPerfTest(options) => perf::consumer::run(runtime, options).await,
             Tool::KafkaDeleteRecords(options) => delete_records::run(runtime, options).await,
             Tool::KafkaDumpLog(options) => dump::run(&options),
+            Tool::KafkaFeatures(options) => features::run(runtime, options).await,
             Tool::KafkaGetOffsets(options) => offsets::run(runtime, options).await,
+            Tool::KafkaGroups(options) => groups::list::run(runtime, options).await,
             Tool::KafkaLeaderElection(options) => election::run(runtime, options).await,
             Tool::KafkaLogDirs(options) => log_dirs::run(runtime, options).await,
             Tool::KafkaMetadataQuorum(options) => quorum::run(runtime, options).await,
             Tool::KafkaProducerPerfTest(options) => perf::producer::run(runtime, options).await,
             Tool::KafkaReassignPartitions(options) => reassign::run(runtime, options).await,
+            Tool::KafkaShareGroups(options) => groups::share::run(runtime, options).await,
             Tool::KafkaStorage(action) => storage::run(runtime, action).await,
+            Tool::KafkaStreamsGroups(options) => groups::streams::run(runtime, options).await,
             Tool::KafkaTopics(options) => topics::run(runtime, options).await,
+            Tool::KafkaTransactions(options) => transactions::run(runtime, options).await,
             Tool::Cub(action) => cub::run(runtime, action).await,
         }
     })

@@ -12,11 +12,8 @@ use milena_terminal::output;
 
 use super::failure::Outcome;
 use super::java::join;
+use super::releases::{Dependencies, Mapping, find_release};
 use crate::command::format::{self, FormatNode};
-
-/// Kafka's names for the `metadata.version` of each release that a cluster can start with. The
-/// default is first.
-const VERSIONS: [&str; 5] = ["4.4-IV2", "4.3-IV0", "4.2-IV1", "4.1-IV1", "4.0-IV3"];
 
 /// Formats and inspects the directories of a node.
 #[derive(Subcommand)]
@@ -28,11 +25,9 @@ pub enum Storage {
     /// Print a random id
     RandomUuid,
     /// Show the feature levels of a release
-    VersionMapping {
-        /// The release [default: the newest]
-        #[arg(long, short = 'r', value_name = "RELEASE")]
-        release_version: Option<String>,
-    },
+    VersionMapping(Mapping),
+    /// Show what feature levels need
+    FeatureDependencies(Dependencies),
 }
 
 pub async fn run(runtime: &Runtime, action: Storage) -> Outcome {
@@ -43,24 +38,9 @@ pub async fn run(runtime: &Runtime, action: Storage) -> Outcome {
             format::random_uuid(runtime);
             Ok(())
         }
-        Storage::VersionMapping { release_version } => show_levels(release_version.as_deref()),
+        Storage::VersionMapping(mapping) => mapping.show(),
+        Storage::FeatureDependencies(dependencies) => dependencies.show(),
     }
-}
-
-/// The release and the version for `4.1`, `4.1.2` or `4.1-IV1`.
-fn find_release(given: Option<&str>) -> Outcome<(&'static str, &'static str)> {
-    let given = given.unwrap_or(VERSIONS[0]);
-    for version in VERSIONS {
-        let (release, _) = version.split_once('-').expect("a version has two parts");
-        if given == version || given.split('.').take(2).eq(release.split('.')) {
-            return Ok((release, version));
-        }
-    }
-    Err(format!(
-        "--release-version {given} is none of {}",
-        VERSIONS.join(", ")
-    )
-    .into())
 }
 
 async fn format(runtime: &Runtime, mut options: FormatNode) -> Outcome {
@@ -92,22 +72,6 @@ async fn format(runtime: &Runtime, mut options: FormatNode) -> Outcome {
         output::line(format_args!(
             "Formatting {kind} directory {path} with {METADATA_VERSION} {version}."
         ));
-    }
-    Ok(())
-}
-
-fn show_levels(given: Option<&str>) -> Outcome {
-    let (release, version) = find_release(given)?;
-    for (feature, level) in milena_metadata::levels_of_release(release)? {
-        if feature == METADATA_VERSION {
-            output::line(format_args!(
-                "{feature}={level} ({})",
-                given.unwrap_or(version)
-            ));
-            output::line("kraft.version=1");
-        } else {
-            output::line(format_args!("{feature}={level}"));
-        }
     }
     Ok(())
 }

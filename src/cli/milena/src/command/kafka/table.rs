@@ -8,6 +8,8 @@ pub enum Width {
     Fixed(usize),
     /// The column grows with its longest cell.
     AtLeast(usize),
+    /// The column is as wide as its heading or its longest cell.
+    Fitted,
 }
 
 /// A table that is built column by column, with a row for each item.
@@ -36,9 +38,14 @@ impl<'a, T> Table<'a, T> {
     }
 
     pub fn print_with(&self, separator: &str, end: &str) {
-        for cells in &self.lines {
-            output::line(cells.join(separator) + end);
+        for line in self.lines(separator) {
+            output::line(line + end);
         }
+    }
+
+    /// The heading and the rows.
+    pub fn lines(&self, separator: &str) -> impl Iterator<Item = String> {
+        self.lines.iter().map(move |cells| cells.join(separator))
     }
 }
 
@@ -47,6 +54,7 @@ fn add_column(lines: &mut [Vec<String>], cells: &[String], width: Width) {
     let width = match width {
         Width::Fixed(width) => width,
         Width::AtLeast(least) => lengths.fold(least, usize::max),
+        Width::Fitted => lengths.fold(cells[0].len(), usize::max),
     };
 
     for (line, cell) in lines.iter_mut().zip(cells) {

@@ -71,15 +71,24 @@ impl Formatter {
         self.fields.contains(&Field::Timestamp)
     }
 
-    pub fn line(&self, record: &ConsumerRecord, timestamp_type: &str) -> Outcome<Vec<u8>> {
+    /// Only a record of a share group has a `delivery_count`.
+    pub fn line(
+        &self,
+        record: &ConsumerRecord,
+        timestamp_type: &str,
+        delivery_count: Option<u16>,
+    ) -> Outcome<Vec<u8>> {
         let mut parts: Vec<Vec<u8>> = Vec::new();
         for field in &self.fields {
             parts.push(match field {
                 Field::Timestamp => format!("{timestamp_type}:{}", record.timestamp.get()).into(),
                 Field::Partition => format!("Partition:{}", record.partition).into(),
                 Field::Offset => format!("Offset:{}", record.offset).into(),
-                // Kafka's console consumer never has these two.
-                Field::Delivery => "Delivery:NOT_PRESENT".into(),
+                Field::Delivery => match delivery_count {
+                    Some(count) => format!("Delivery:{count}").into(),
+                    None => "Delivery:NOT_PRESENT".into(),
+                },
+                // Kafka's console consumers never have it.
                 Field::Epoch => "Epoch:NOT_PRESENT".into(),
                 Field::Headers if record.headers.is_empty() => "NO_HEADERS".into(),
                 Field::Headers => self.headers(&record.headers)?,

@@ -1,54 +1,131 @@
-//! `kafka-consumer-groups --delete` and `--delete-offsets`.
+//! `--delete` and `--delete-offsets`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use milena_client::Client;
+use milena_client::{Client, GroupFilter, GroupState};
 use milena_terminal::output;
+use milena_types::{ErrorCode, TopicPartition};
 
-use crate::command::group::scope::{self, Scope};
+use super::{Kind, print_error};
 use crate::command::kafka::failure::{Failure, Outcome};
+use crate::command::kafka::java::join;
 use crate::command::kafka::table::Table;
 use crate::command::kafka::table::Width::{AtLeast, Fixed};
 
-pub async fn groups(client: &Client, groups: &[String]) -> Outcome {
+/// The reason for each group that is not deleted.
+pub type Refused = BTreeMap<String, Failure>;
+
+/// Returns the groups that were deleted.
+pub async fn groups(client: &Client, kind: Kind, groups: &[String]) -> Outcome<Vec<String>> {
+    let (allowed, refused) = match kind {
+        Kind::Consumer => (groups.to_vec(), Refused::new()),
+        Kind::Share | Kind::Streams => check(client, kind, groups).await?,
+    };
+    checked_groups(client, kind, &allowed, refused).await
+}
+
+/// Returns the empty groups of this `kind` among `groups`, and the others. A broker would delete a
+/// group of any type.
+pub async fn check(
+    client: &Client,
+    kind: Kind,
+    groups: &[String],
+) -> Outcome<(Vec<String>, Refused)> {
+    let listed = kind.list(client, &GroupFilter::default()).await?;
+    let states = BTreeMap::from_iter(listed.iter().map(|group| (&group.id, group.state)));
+
+    let mut allowed = Vec::new();
+    let mut refused = Refused::new();
+    for group in groups {
+        let failure = match states.get(group) {
+            Some(GroupState::Empty) => {
+                allowed.push(group.clone());
+                continue;
+            }
+            Some(_) => {
+                let message = format!("{} group '{group}' is not EMPTY.", kind.title());
+                Failure::refused(ErrorCode::NonEmptyGroup, Some(message))
+            }
+            None => {
+                let reason = if kind == Kind::Streams {
+                    "does not exist or is not"
+                } else {
+                    "is not"
+                };
+                format!(
+                    "java.lang.IllegalArgumentException: Group '{group}' {reason} a {kind} group."
+                )
+                .into()
+            }
+        };
+        refused.insert(group.clone(), failure);
+    }
+    Ok((allowed, refused))
+}
+
+/// Deletes the groups that [`check`] has allowed, and reports on all. Returns those that were
+/// deleted.
+pub async fn checked_groups(
+    client: &Client,
+    kind: Kind,
+    allowed: &[String],
+    mut refused: Refused,
+) -> Outcome<Vec<String>> {
     let mut deleted = Vec::new();
-    let mut refused = Vec::new();
-    for (group, result) in client.delete_groups(groups).await? {
-        let group = format!("'{}'", output::printable(&group));
+    for (group, result) in client.delete_groups(allowed).await? {
         match result {
             Ok(()) => deleted.push(group),
-            Err(error) => refused.push((group, Failure::from(error))),
+            Err(error) => {
+                refused.insert(group, error.into());
+            }
         }
     }
 
-    let deleted = deleted.join(", ");
+    let names = quoted(&deleted);
     if refused.is_empty() {
         output::line(format_args!(
-            "Deletion of requested consumer groups ({deleted}) was successful."
+            "Deletion of requested {kind} groups ({names}) was successful."
         ));
-        return Ok(());
+        return Ok(deleted);
     }
 
-    output::line("\nError: Deletion of some consumer groups failed:");
+    print_error(format_args!("Deletion of some {kind} groups failed:"));
     for (group, failure) in refused {
-        output::line(format_args!(
-            "* Group {group} could not be deleted due to: {failure}"
-        ));
+        let line = format!("* Group '{group}' could not be deleted due to: {failure}");
+        output::line(output::printable(&line));
     }
     if !deleted.is_empty() {
+        let end = if kind == Kind::Streams { "." } else { "" };
         output::line(format_args!(
-            "\nThese consumer groups were deleted successfully: {deleted}"
+            "\nThese {kind} groups were deleted successfully: {names}{end}"
         ));
     }
-    Ok(())
+    Ok(deleted)
 }
 
-pub async fn offsets(client: &Client, groups: &[String], scopes: &[Scope]) -> Outcome {
-    let [group] = groups else {
-        return Err("--delete-offsets takes one --group".into());
-    };
-    let partitions = scope::partitions(client, scopes).await?;
+/// Such as `'one', 'two'`.
+pub fn quoted<'a>(groups: impl IntoIterator<Item = &'a String>) -> String {
+    join(
+        groups
+            .into_iter()
+            .map(|group| format!("'{}'", output::printable(group))),
+        ", ",
+    )
+}
 
+pub fn only_group(groups: &[String]) -> Outcome<&str> {
+    match groups {
+        [group] => Ok(group),
+        _ => Err("this action takes one --group".into()),
+    }
+}
+
+/// Deletes the committed offsets of a consumer group or a streams group.
+pub async fn offsets(
+    client: &Client,
+    group: &str,
+    partitions: BTreeSet<TopicPartition>,
+) -> Outcome {
     let mut failures = BTreeMap::new();
     match client
         .delete_offsets(group, &partitions)
@@ -61,15 +138,13 @@ pub async fn offsets(client: &Client, groups: &[String], scopes: &[Scope]) -> Ou
             ));
         }
         Ok(refused) => {
-            output::line(
-                "\nError: Encountered some partition-level error, see the follow-up details.",
-            );
+            print_error("Encountered some partition-level error, see the follow-up details.");
             for (partition, error) in refused {
                 failures.insert(partition, Failure::from(error));
             }
         }
         Err(failure) if failure.code.is_some() => {
-            output::line(format_args!("\nError: {}", failure.message));
+            print_error(&failure.message);
             for partition in &partitions {
                 failures.insert(partition.clone(), failure.clone());
             }

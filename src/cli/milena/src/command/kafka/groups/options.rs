@@ -1,22 +1,23 @@
-//! The flags of `kafka-consumer-groups`.
+//! The flags that the tools for consumer, share and streams groups have in common.
 
 use std::time::Duration;
 
 use clap::{ArgGroup, Args};
-use milena_client::{GroupState, GroupType};
+use milena_admin::offsets::Target;
+use milena_client::GroupState;
 use milena_terminal::input::time::{parse_duration, parse_time};
-use milena_types::Timestamp;
+use milena_types::{Offset, Timestamp};
 
-use crate::command::group::scope::Scope;
+use crate::command::kafka::failure::Outcome;
 use crate::command::kafka::session::Brokers;
 
-const CHANGES: [&str; 3] = ["delete", "delete_offsets", "reset_offsets"];
+pub const CHANGES: [&str; 3] = ["delete", "delete_offsets", "reset_offsets"];
 
-/// Lists, describes and deletes consumer groups, and resets their offsets.
+// Each tool adds its flags for topics, and puts those that suit `--delete-offsets` into `topics`.
 #[derive(Args)]
 #[command(group(ArgGroup::new("action").required(true)))]
 #[command(group(ArgGroup::new("view").conflicts_with_all(CHANGES)))]
-pub struct Groups {
+pub struct Common {
     #[command(flatten)]
     pub brokers: Brokers,
     /// List the groups
@@ -29,26 +30,17 @@ pub struct Groups {
     #[arg(long, group = "action", requires = "which")]
     pub delete: bool,
     /// Delete the offsets of one group for some topics
-    #[arg(long, group = "action", requires_all = ["group", "topic"], conflicts_with = "all_groups")]
+    #[arg(long, group = "action", requires_all = ["group", "topics"], conflicts_with = "all_groups")]
     pub delete_offsets: bool,
     /// Show new offsets, and commit them with --execute
     #[arg(long, group = "action", requires_all = ["which", "target"])]
     pub reset_offsets: bool,
-    /// Check a pattern for a subscription
-    #[arg(long, group = "action", value_name = "PATTERN")]
-    pub validate_regex: Option<String>,
     /// A group; may be given several times
     #[arg(long, group = "which", conflicts_with = "list")]
     pub group: Vec<String>,
-    /// All consumer groups
+    /// All groups
     #[arg(long, group = "which")]
     pub all_groups: bool,
-    /// A topic, or some of its partitions, such as orders:0,1
-    #[arg(long, conflicts_with_all = ["list", "describe", "delete"])]
-    pub topic: Vec<Scope>,
-    /// All partitions for which the group has an offset
-    #[arg(long)]
-    pub all_topics: bool,
     /// Show offsets and lag, which is the default
     #[arg(long, group = "view", conflicts_with = "list")]
     offsets: bool,
@@ -58,10 +50,6 @@ pub struct Groups {
     /// Show the state; with --list, of groups in these states
     #[arg(long, group = "view", num_args = 0..=1, value_delimiter = ',')]
     pub state: Option<Vec<GroupState>>,
-    /// With --list, show the type, of groups of these types
-    #[arg(long = "type", num_args = 0..=1, value_delimiter = ',')]
-    #[arg(conflicts_with = "describe", conflicts_with_all = CHANGES)]
-    pub types: Option<Vec<GroupType>>,
     /// Also show epochs and assignments
     #[arg(long, conflicts_with = "list", conflicts_with_all = CHANGES)]
     pub verbose: bool,
@@ -101,4 +89,41 @@ pub struct Groups {
     /// How long each call may take
     #[arg(long, value_name = "MS", default_value_t = 30_000)]
     pub timeout: u32,
+}
+
+impl Common {
+    /// Makes the checks that the parser cannot make.
+    pub fn check(&self) -> Outcome {
+        if self.describe && self.state.as_ref().is_some_and(|states| !states.is_empty()) {
+            return Err("with --describe, --state takes no value".into());
+        }
+        Ok(())
+    }
+
+    pub fn demand_execute_or_dry_run(&self) -> Outcome {
+        if self.reset_offsets && !self.execute && !self.dry_run {
+            return Err("--reset-offsets needs --execute or --dry-run".into());
+        }
+        Ok(())
+    }
+
+    /// Where a reset leads, unless it is from a file.
+    pub fn target(&self, now: Timestamp) -> Target {
+        if let Some(offset) = self.to_offset {
+            Target::Offset(Offset(offset))
+        } else if let Some(count) = self.shift_by {
+            Target::Shift(count)
+        } else if let Some(time) = self.to_datetime {
+            Target::Time(time)
+        } else if let Some(age) = self.by_duration {
+            let age = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
+            Target::Time(Timestamp(now.get().saturating_sub(age).max(0)))
+        } else if self.to_earliest {
+            Target::Earliest
+        } else if self.to_latest {
+            Target::Latest
+        } else {
+            Target::Current
+        }
+    }
 }

@@ -1,113 +1,142 @@
-//! `kafka-consumer-groups --reset-offsets`.
+//! `--reset-offsets`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_admin::offsets::{Adjustment, Target};
-use milena_client::{Client, CommittedOffsets, GroupState};
+use milena_client::{Client, ClientError, GroupDescription, GroupState};
 use milena_terminal::input::sources;
 use milena_terminal::output;
-use milena_types::{ErrorCode, Offset, Timestamp, TopicPartition};
+use milena_types::{ErrorCode, Offset, TopicPartition};
 
-use super::options::Groups;
-use crate::command::group::{offsets_file, scope};
+use super::options::Common;
+use super::{Kind, print_error};
+use crate::command::group::offsets_file;
+use crate::command::group::scope::{self, Scope};
 use crate::command::kafka::failure::Outcome;
 use crate::command::kafka::table::Table;
 use crate::command::kafka::table::Width::{AtLeast, Fixed};
 
-struct Row {
+pub struct Row {
     group: String,
     partition: TopicPartition,
     offset: Offset,
 }
 
-pub async fn run(client: &Client, options: &Groups, groups: &[String]) -> Outcome {
-    if !options.execute && !options.dry_run {
-        output::progress("WARN: nothing is changed without --execute");
+/// A group that does not exist is empty, and the reset creates it.
+pub fn state_of(described: Result<GroupDescription, ClientError>) -> Outcome<GroupState> {
+    match described {
+        Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Ok(GroupState::Empty),
+        described => Ok(described?.state),
     }
+}
 
-    let mut rows = Vec::new();
-    for (group, described) in client.describe_groups(groups).await? {
-        let state = match described {
-            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => GroupState::Empty,
-            described => described?.state,
-        };
-        if state != GroupState::Empty {
-            output::line(format_args!(
-                "\nError: Assignments can only be reset if the group '{}' is inactive, but the \
-                 current state is {state}.",
-                output::printable(&group)
-            ));
-            continue;
+/// Prints an error if the group has members.
+pub fn is_inactive(group: &str, described: Result<GroupDescription, ClientError>) -> Outcome<bool> {
+    let state = state_of(described)?;
+    if state != GroupState::Empty {
+        print_error(format_args!(
+            "Assignments can only be reset if the group '{group}' is inactive, but the current \
+             state is {state}."
+        ));
+    }
+    Ok(state == GroupState::Empty)
+}
+
+/// The reset of one group.
+pub struct Reset<'a> {
+    client: &'a Client,
+    kind: Kind,
+    options: &'a Common,
+    group: &'a str,
+    /// The committed offsets, or the start offsets of a share group, which may lack one.
+    pub current: BTreeMap<TopicPartition, Option<Offset>>,
+}
+
+impl<'a> Reset<'a> {
+    pub async fn begin(
+        client: &'a Client,
+        kind: Kind,
+        options: &'a Common,
+        group: &'a str,
+    ) -> Outcome<Reset<'a>> {
+        let mut current = BTreeMap::new();
+        if kind == Kind::Share {
+            let found = client.share_offsets(&[group]).await?.remove(group);
+            for (partition, offset) in found.transpose()?.unwrap_or_default() {
+                current.insert(partition, offset.start);
+            }
+        } else {
+            let found = client.committed_offsets(&[group]).await?.remove(group);
+            for (partition, commit) in found.transpose()?.unwrap_or_default() {
+                current.insert(partition, Some(commit.offset));
+            }
         }
 
-        let offsets = plan(client, options, &group).await?;
-        if options.execute {
+        Ok(Reset {
+            client,
+            kind,
+            options,
+            group,
+            current,
+        })
+    }
+
+    /// The partitions of `--topic` or `--all-topics`. A file names its own.
+    pub async fn partitions(
+        &self,
+        topics: &[Scope],
+        all_topics: bool,
+    ) -> Outcome<BTreeSet<TopicPartition>> {
+        if self.options.from_file.is_some() {
+            Ok(BTreeSet::new())
+        } else if all_topics {
+            Ok(self.current.keys().cloned().collect())
+        } else if topics.is_empty() {
+            Err("--reset-offsets needs --topic or --all-topics".into())
+        } else {
+            Ok(scope::partitions(self.client, topics).await?)
+        }
+    }
+
+    /// Finds the new offsets of `partitions`, or of those in the file, and stores them with
+    /// `--execute`.
+    pub async fn apply(&self, partitions: BTreeSet<TopicPartition>) -> Outcome<Vec<Row>> {
+        let targets = match &self.options.from_file {
+            Some(path) => self.read_targets(path)?,
+            None => {
+                let target = self.options.target(self.client.runtime().clock.wall());
+                partitions
+                    .into_iter()
+                    .map(|partition| (partition, target))
+                    .collect()
+            }
+        };
+
+        let offsets = self.plan(&targets).await?;
+        if self.options.execute {
+            let is_share_group = self.kind == Kind::Share;
             let mut refused =
-                milena_admin::offsets::commit(client, &group, false, &offsets).await?;
+                milena_admin::offsets::commit(self.client, self.group, is_share_group, &offsets)
+                    .await?;
             if let Some((_, error)) = refused.pop() {
                 return Err(error.into());
             }
         }
-        for (partition, offset) in offsets {
-            let group = group.clone();
-            rows.push(Row {
-                group,
-                partition,
-                offset,
-            });
-        }
+
+        let rows = offsets.into_iter().map(|(partition, offset)| Row {
+            group: self.group.to_owned(),
+            partition,
+            offset,
+        });
+        Ok(rows.collect())
     }
 
-    print(options, &rows);
-    Ok(())
-}
-
-async fn plan(
-    client: &Client,
-    options: &Groups,
-    group: &str,
-) -> Outcome<BTreeMap<TopicPartition, Offset>> {
-    let committed = client.committed_offsets(&[group]).await?.remove(group);
-    let committed = committed.transpose()?.unwrap_or_default();
-    let targets = targets(client, options, group, &committed).await?;
-    let partitions = BTreeSet::from_iter(targets.keys().cloned());
-    let time = targets.values().find_map(|target| target.time());
-
-    let mut offsets = BTreeMap::new();
-    for (partition, log) in milena_admin::offsets::look_up(client, &partitions, time).await? {
-        let current = committed.get(&partition).map(|commit| commit.offset);
-        let new = milena_admin::offsets::new_offset(targets[&partition], current, log?)
-            .map_err(|error| format!("{partition}: {error}"))?;
-
-        match new.adjustment {
-            Some(Adjustment::NoRecordSince(_)) => {
-                output::line(format_args!(
-                    "\nWarn: Partition {} from topic {} is empty. Falling back to latest known \
-                     offset.",
-                    partition.partition, partition.topic
-                ));
-            }
-            Some(Adjustment::BeforeStart(wanted) | Adjustment::AfterEnd(wanted)) => {
-                output::progress(format_args!("WARN: {partition} has no offset {wanted}"));
-            }
-            Some(Adjustment::NotCommitted) | None => {}
-        }
-        offsets.insert(partition, new.offset);
-    }
-    Ok(offsets)
-}
-
-async fn targets(
-    client: &Client,
-    options: &Groups,
-    group: &str,
-    committed: &CommittedOffsets,
-) -> Outcome<BTreeMap<TopicPartition, Target>> {
-    if let Some(path) = &options.from_file {
+    fn read_targets(&self, path: &str) -> Outcome<BTreeMap<TopicPartition, Target>> {
+        let group = self.group;
         let bytes = sources::read(path).map_err(|error| format!("{path}: {error}"))?;
         let mut targets = BTreeMap::new();
         for line in offsets_file::read(&bytes).map_err(|error| format!("{path}: {error}"))? {
-            if line.group.is_none() && options.group.len() != 1 {
+            if line.group.is_none() && self.options.group.len() != 1 {
                 return Err(format!("{path} names no groups, so it is for one --group").into());
             }
             if line.group.is_none_or(|named| named == group) {
@@ -116,48 +145,46 @@ async fn targets(
         }
 
         if targets.is_empty() {
-            let group = output::printable(group);
-            output::line(format_args!(
-                "\nError: No reset plan for group {group} found"
-            ));
+            print_error(format_args!("No reset plan for group {group} found."));
         }
-        return Ok(targets);
+        Ok(targets)
     }
 
-    let partitions = if options.all_topics {
-        committed.keys().cloned().collect()
-    } else if options.topic.is_empty() {
-        return Err("--reset-offsets needs --topic or --all-topics".into());
-    } else {
-        scope::partitions(client, &options.topic).await?
-    };
-    let target = target(options, client.runtime().clock.wall());
-    Ok(partitions
-        .into_iter()
-        .map(|partition| (partition, target))
-        .collect())
-}
+    async fn plan(
+        &self,
+        targets: &BTreeMap<TopicPartition, Target>,
+    ) -> Outcome<BTreeMap<TopicPartition, Offset>> {
+        let partitions = BTreeSet::from_iter(targets.keys().cloned());
+        let time = targets.values().find_map(|target| target.time());
 
-fn target(options: &Groups, now: Timestamp) -> Target {
-    if let Some(offset) = options.to_offset {
-        Target::Offset(Offset(offset))
-    } else if let Some(count) = options.shift_by {
-        Target::Shift(count)
-    } else if let Some(time) = options.to_datetime {
-        Target::Time(time)
-    } else if let Some(age) = options.by_duration {
-        let age = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
-        Target::Time(Timestamp(now.get().saturating_sub(age).max(0)))
-    } else if options.to_earliest {
-        Target::Earliest
-    } else if options.to_latest {
-        Target::Latest
-    } else {
-        Target::Current
+        let mut offsets = BTreeMap::new();
+        for (partition, log) in
+            milena_admin::offsets::look_up(self.client, &partitions, time).await?
+        {
+            let current = self.current.get(&partition).copied().flatten();
+            let new = milena_admin::offsets::new_offset(targets[&partition], current, log?)
+                .map_err(|error| format!("{partition}: {error}"))?;
+
+            match new.adjustment {
+                Some(Adjustment::NoRecordSince(_)) => {
+                    output::line(format_args!(
+                        "\nWarn: Partition {} from topic {} is empty. Falling back to latest \
+                         known offset.",
+                        partition.partition, partition.topic
+                    ));
+                }
+                Some(Adjustment::BeforeStart(wanted) | Adjustment::AfterEnd(wanted)) => {
+                    output::progress(format_args!("WARN: {partition} has no offset {wanted}"));
+                }
+                Some(Adjustment::NotCommitted) | None => {}
+            }
+            offsets.insert(partition, new.offset);
+        }
+        Ok(offsets)
     }
 }
 
-fn print(options: &Groups, rows: &[Row]) {
+pub fn print(kind: Kind, options: &Common, rows: &[Row]) {
     if options.export {
         for row in rows {
             let group = (options.group.len() != 1).then_some(row.group.as_str());
@@ -167,11 +194,15 @@ fn print(options: &Groups, rows: &[Row]) {
         return;
     }
 
+    output::line("");
+    if kind == Kind::Share && rows.is_empty() {
+        return;
+    }
+
     let mut table = Table::new(rows);
     table.column("GROUP", AtLeast(15), |row| &row.group);
     table.column("TOPIC", AtLeast(15), |row| &row.partition.topic);
     table.column("PARTITION", Fixed(10), |row| row.partition.partition);
     table.column("NEW-OFFSET", Fixed(0), |row| row.offset);
-    output::line("");
     table.print();
 }

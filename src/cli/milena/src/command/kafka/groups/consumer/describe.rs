@@ -1,7 +1,7 @@
 //! `kafka-consumer-groups --describe`.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use milena_admin::reply::only;
 use milena_client::{
@@ -13,21 +13,15 @@ use milena_wire::Str;
 use milena_wire::messages::consumer_group_describe_request::ConsumerGroupDescribeRequest;
 use milena_wire::messages::consumer_group_describe_response::DescribedGroup;
 
-use super::options::Groups;
 use crate::command::kafka::failure::{Failure, Outcome, check};
-use crate::command::kafka::java::join;
+use crate::command::kafka::groups::options::Common;
+use crate::command::kafka::groups::{
+    ask_coordinator, assigned, assignment_of, host, show_assignment,
+};
 use crate::command::kafka::table::Width::{AtLeast, Fixed};
 use crate::command::kafka::table::{Table, or_dash};
 
-pub async fn run(client: &Client, options: &Groups, groups: &[String]) -> Outcome {
-    if options
-        .state
-        .as_ref()
-        .is_some_and(|states| !states.is_empty())
-    {
-        return Err("with --describe, --state takes no value".into());
-    }
-
+pub async fn run(client: &Client, options: &Common, groups: &[String]) -> Outcome {
     if !options.members && options.state.is_none() {
         for (id, lag) in all_found(client.group_lag(groups, Isolation::ReadUncommitted).await?)? {
             tell_state(&id, lag.group.state);
@@ -83,15 +77,6 @@ fn tell_state(id: &str, state: GroupState) {
     };
     output::progress("");
     output::progress(message);
-}
-
-fn assigned(member: &GroupMember) -> &[TopicPartition] {
-    member.assignment.as_deref().unwrap_or_default()
-}
-
-/// As Java prints an address.
-fn host(member: &GroupMember) -> String {
-    format!("/{}", member.host)
 }
 
 struct OffsetRow<'a> {
@@ -161,11 +146,7 @@ async fn targets_of(
         group_ids: vec![Str::copy_from(id)],
         ..Default::default()
     };
-    let response = client
-        .connection(group.coordinator)
-        .await?
-        .call(&request)
-        .await?;
+    let response = ask_coordinator(client, group, &request).await?;
     let described = only("describing a group", &response.groups)?;
     check(described.error_code, described.error_message.as_ref())?;
     Ok(described.clone())
@@ -186,7 +167,7 @@ impl View {
             format!("{coordinator}  ({})", group.coordinator)
         });
         table.column("ASSIGNMENT-STRATEGY", Fixed(20), |group| {
-            or_dash(Some(&group.assignor).filter(|name| !name.is_empty()))
+            dash_if_empty(&group.assignor)
         });
         table.column("STATE", Fixed(20), |group| group.state);
         if self.is_verbose {
@@ -221,8 +202,7 @@ impl View {
 
         table.column("CURRENT-EPOCH", Fixed(15), |member| or_dash(member.epoch));
         table.column("CURRENT-ASSIGNMENT", AtLeast(20), |member| {
-            let partitions = assigned(member).iter();
-            show_assignment(partitions.map(|owned| (owned.topic.as_str(), owned.partition.get())))
+            dash_if_empty(&assignment_of(member)).to_owned()
         });
         table.column("TARGET-EPOCH", Fixed(15), |_| self.target_epoch());
         table.column("TARGET-ASSIGNMENT", AtLeast(20), |member| {
@@ -244,19 +224,10 @@ impl View {
                 partitions.extend(topic.partitions.iter().map(|index| (name, *index)));
             }
         }
-        show_assignment(partitions)
+        dash_if_empty(&show_assignment(partitions)).to_owned()
     }
 }
 
-/// Such as `orders:0,1;refunds:2`.
-fn show_assignment<'a>(partitions: impl IntoIterator<Item = (&'a str, i32)>) -> String {
-    let mut by_topic = BTreeMap::<&str, BTreeSet<i32>>::new();
-    for (topic, index) in partitions {
-        by_topic.entry(topic).or_default().insert(index);
-    }
-
-    let topics = by_topic
-        .iter()
-        .map(|(topic, indexes)| format!("{topic}:{}", join(indexes, ",")));
-    or_dash(Some(join(topics, ";")).filter(|text| !text.is_empty()))
+fn dash_if_empty(text: &str) -> &str {
+    if text.is_empty() { "-" } else { text }
 }
