@@ -66,7 +66,7 @@ async fn show(client: &Client, options: &ShowLag) -> Result<bool, Problem> {
         .map_err(|error| error.to_string())?;
 
     let (lag, problems) = found(client, &options.groups, lag).await;
-    let partitions = Vec::from_iter(lag.iter().flat_map(|(_, group)| &group.partitions));
+    let partitions = Vec::from_iter(lag.values().flat_map(|group| &group.partitions));
     let times = &client.lag_times(&partitions).await;
 
     let is_detailed = !options.groups.is_empty();
