@@ -45,6 +45,7 @@ CLASSES = {
 # The differences that docs/reference/kafka-tools.md lists.
 LEFT_OUT = [
     r"^.*deprecated and will be removed.*\n",
+    r"^ `metadata` flag is deprecated.*\n",
     r"^Warning: --\S+ is deprecated.*\n",
     r"^[\w.]+Exception\b.*\n(\tat (?s:.*)|\n\Z)",
     r"^Bootstrap metadata: .*\n",
@@ -114,6 +115,7 @@ def comparable(line: str, ended: Ended, varying: str) -> list[str]:
 
     # These lists are in the order of a hash map too.
     text = re.sub(r"(?<=for partitions ).*", lambda found: ", ".join(sorted(found[0].split(", "))), text)
+    text = re.sub(r"(\* Group .*\n)+", lambda found: "".join(sorted(found[0].splitlines(keepends=True))), text)
     if line.startswith("log-dirs"):
         text = re.sub(r"^\{.*", lambda found: json.dumps(json.loads(found[0], object_hook=with_sorted_lists)), text, flags=re.MULTILINE)
 

@@ -144,6 +144,8 @@ def test_groups(pair: Pair, cluster: Cluster, server: str) -> None:
         "{--delete --group {%b|classic}|--delete-offsets --group {%a|none|modern} --topic orders{|:1}|--validate-regex a.*|--describe}",
     ):
         pair.compare(f"consumer-groups {server} {line}")
+    plan.write_text("another,orders,0,1\n")
+    pair.compare(f"consumer-groups {server} --reset-offsets --group %a --from-file {plan} --dry-run")
     pair.check()
 
 
@@ -163,8 +165,16 @@ def test_a_user_without_rights(pair: Pair, cluster: SecuredCluster) -> None:
         "broker-api-versions",
         "consumer-groups --delete --group no",
         "console-producer --sync --topic orders",
+        "groups --list",
+        "share-groups --list",
+        "share-groups --describe --group no",
+        "streams-groups --list",
+        "streams-groups --describe --group no",
     ]:
         pair.compare(f"{line} {flags}", "a record\n", varying="(?<=GroupAuthorizationException).*")
+    for line in ["transactions {} list", "transactions {} describe --transactional-id no", "features {} describe"]:
+        pair.compare(line.format(flags))
+    pair.compare(f"features {flags} upgrade --feature share.version=2")
     pair.check()
 
 

@@ -79,13 +79,15 @@ def test_share_groups(pair: Pair, cluster: Cluster, server: str) -> None:
 
 
 def test_streams_groups(pair: Pair, cluster: Cluster, server: str) -> None:
-    for group in ["running", *(side + name for side in ["zzk", "zzm"] for name in "cdefg")]:
+    for group in ["running", *(side + name for side in ["zzk", "zzm"] for name in "cdef")]:
         scenes.join_streams_group(cluster, group, "orders")
         scenes.leave_streams_group(cluster, group)
-        cluster.milena("group", "reset", group, "--topic", "orders:0,1", "--to-offset", "1", "--execute")
+        cluster.milena("group", "reset", group, "--topic", "orders:0,1", "--to", "1", "--execute")
     scenes.join_streams_group(cluster, "running", "orders")
     plan = cluster.lab.folder / "plan.csv"
     plan.write_text("orders,0,1\norders,1,99\n")
+    of_another = cluster.lab.folder / "another.csv"
+    of_another.write_text("another,orders,0,1\n")
 
     for line in draw(
         120,
@@ -99,6 +101,8 @@ def test_streams_groups(pair: Pair, cluster: Cluster, server: str) -> None:
     reset = "--reset-offsets --all-input-topics --to-earliest"
     for line in [
         f"--reset-offsets --group %c --from-file {plan} --execute",
+        f"--reset-offsets --group %c --from-file {of_another} --dry-run",
+        "--reset-offsets --all-groups --all-input-topics --to-latest --dry-run",
         "--reset-offsets --group %c --to-latest --execute",
         "--delete-offsets --group %c --input-topic orders:1",
         "--delete-offsets --group %c --all-input-topics",
@@ -110,7 +114,7 @@ def test_streams_groups(pair: Pair, cluster: Cluster, server: str) -> None:
         f"{reset} --group %e --execute --delete-all-internal-topics",
         "--delete --group %c --group running",
         "--delete --group %d --delete-all-internal-topics",
-        "--delete --group %f --group %g --delete-all-internal-topics",
+        "--delete --group %f --group none --delete-all-internal-topics",
         "--delete --group %e",
     ]:
         pair.compare(f"streams-groups {server} {line}")

@@ -12,95 +12,96 @@ use crate::command::kafka::java::join;
 use crate::command::kafka::table::Table;
 use crate::command::kafka::table::Width::{AtLeast, Fixed};
 
-/// The reason for each group that is not deleted.
-pub type Refused = BTreeMap<String, Failure>;
-
-/// Returns the groups that were deleted.
-pub async fn groups(client: &Client, kind: Kind, groups: &[String]) -> Outcome<Vec<String>> {
-    let (allowed, refused) = match kind {
-        Kind::Consumer => (groups.to_vec(), Refused::new()),
-        Kind::Share | Kind::Streams => check(client, kind, groups).await?,
-    };
-    checked_groups(client, kind, &allowed, refused).await
+pub async fn groups(client: &Client, kind: Kind, groups: &[String]) -> Outcome {
+    let mut deletion = Deletion::check(client, kind, groups).await?;
+    deletion.execute(client).await?;
+    deletion.print();
+    Ok(())
 }
 
-/// Returns the empty groups of this `kind` among `groups`, and the others. A broker would delete a
-/// group of any type.
-pub async fn check(
-    client: &Client,
+/// The deletion of groups, in steps.
+pub struct Deletion {
     kind: Kind,
-    groups: &[String],
-) -> Outcome<(Vec<String>, Refused)> {
-    let listed = kind.list(client, &GroupFilter::default()).await?;
-    let states = BTreeMap::from_iter(listed.iter().map(|group| (&group.id, group.state)));
+    /// The groups that have passed all steps so far.
+    pub groups: Vec<String>,
+    refused: BTreeMap<String, Failure>,
+}
 
-    let mut allowed = Vec::new();
-    let mut refused = Refused::new();
-    for group in groups {
-        let failure = match states.get(group) {
-            Some(GroupState::Empty) => {
-                allowed.push(group.clone());
-                continue;
-            }
-            Some(_) => {
-                let message = format!("{} group '{group}' is not EMPTY.", kind.title());
-                Failure::refused(ErrorCode::NonEmptyGroup, Some(message))
-            }
-            None => {
-                let reason = if kind == Kind::Streams {
-                    "does not exist or is not"
-                } else {
-                    "is not"
-                };
-                format!(
-                    "java.lang.IllegalArgumentException: Group '{group}' {reason} a {kind} group."
-                )
-                .into()
-            }
+impl Deletion {
+    /// The tools for share and streams groups delete only their own kind. A broker would delete a
+    /// group of any type.
+    pub async fn check(client: &Client, kind: Kind, groups: &[String]) -> Outcome<Deletion> {
+        let mut deletion = Deletion {
+            kind,
+            groups: groups.to_vec(),
+            refused: BTreeMap::new(),
         };
-        refused.insert(group.clone(), failure);
-    }
-    Ok((allowed, refused))
-}
+        if kind == Kind::Consumer {
+            return Ok(deletion);
+        }
 
-/// Deletes the groups that [`check`] has allowed, and reports on all. Returns those that were
-/// deleted.
-pub async fn checked_groups(
-    client: &Client,
-    kind: Kind,
-    allowed: &[String],
-    mut refused: Refused,
-) -> Outcome<Vec<String>> {
-    let mut deleted = Vec::new();
-    for (group, result) in client.delete_groups(allowed).await? {
-        match result {
-            Ok(()) => deleted.push(group),
-            Err(error) => {
-                refused.insert(group, error.into());
+        let listed = kind.list(client, &GroupFilter::default()).await?;
+        let states = BTreeMap::from_iter(listed.iter().map(|group| (&group.id, group.state)));
+        for group in groups {
+            let failure = match states.get(group) {
+                Some(GroupState::Empty) => continue,
+                Some(_) => {
+                    let message = format!("{} group '{group}' is not EMPTY.", kind.title());
+                    Failure::refused(ErrorCode::NonEmptyGroup, Some(message))
+                }
+                None if kind == Kind::Share => {
+                    let message = format!("Group '{group}' is not a share group.");
+                    Failure::refused(ErrorCode::GroupIdNotFound, Some(message))
+                }
+                None => Failure::from(format!(
+                    "java.lang.IllegalArgumentException: Group '{group}' does not exist or is not \
+                     a streams group."
+                )),
+            };
+            deletion.refused.insert(group.clone(), failure);
+        }
+
+        deletion
+            .groups
+            .retain(|group| !deletion.refused.contains_key(group));
+        Ok(deletion)
+    }
+
+    pub async fn execute(&mut self, client: &Client) -> Outcome {
+        let allowed = std::mem::take(&mut self.groups);
+        for (group, result) in client.delete_groups(&allowed).await? {
+            match result {
+                Ok(()) => self.groups.push(group),
+                Err(error) => {
+                    self.refused.insert(group, error.into());
+                }
             }
         }
+        Ok(())
     }
 
-    let names = quoted(&deleted);
-    if refused.is_empty() {
-        output::line(format_args!(
-            "Deletion of requested {kind} groups ({names}) was successful."
-        ));
-        return Ok(deleted);
-    }
+    pub fn print(&self) {
+        let kind = self.kind;
+        let names = quoted(&self.groups);
+        if self.refused.is_empty() {
+            output::line(format_args!(
+                "Deletion of requested {kind} groups ({names}) was successful."
+            ));
+            return;
+        }
 
-    print_error(format_args!("Deletion of some {kind} groups failed:"));
-    for (group, failure) in refused {
-        let line = format!("* Group '{group}' could not be deleted due to: {failure}");
-        output::line(output::printable(&line));
+        print_error(format_args!("Deletion of some {kind} groups failed:"));
+        for (group, failure) in &self.refused {
+            let line = format!("* Group '{group}' could not be deleted due to: {failure}");
+            output::line(output::printable(&line));
+        }
+        if !self.groups.is_empty() {
+            let end = if kind == Kind::Streams { "." } else { "" };
+            output::line(format_args!(
+                "\nThese {kind} groups were deleted successfully: {names}{end}"
+            ));
+        }
     }
-    if !deleted.is_empty() {
-        let end = if kind == Kind::Streams { "." } else { "" };
-        output::line(format_args!(
-            "\nThese {kind} groups were deleted successfully: {names}{end}"
-        ));
-    }
-    Ok(deleted)
 }
 
 /// Such as `'one', 'two'`.

@@ -61,7 +61,7 @@ pub struct Common {
     pub to_latest: bool,
     /// Reset to the committed offsets
     #[arg(long, group = "target")]
-    to_current: bool,
+    pub to_current: bool,
     /// Reset to this offset
     #[arg(long, group = "target", value_name = "OFFSET")]
     pub to_offset: Option<i64>,

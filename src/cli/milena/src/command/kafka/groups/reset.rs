@@ -199,10 +199,14 @@ pub fn print(kind: Kind, options: &Common, rows: &[Row]) {
         return;
     }
 
+    let (of_names, of_offsets) = match kind {
+        Kind::Streams => (Fixed(30), Fixed(15)),
+        Kind::Consumer | Kind::Share => (AtLeast(15), Fixed(0)),
+    };
     let mut table = Table::new(rows);
-    table.column("GROUP", AtLeast(15), |row| &row.group);
-    table.column("TOPIC", AtLeast(15), |row| &row.partition.topic);
+    table.column("GROUP", of_names, |row| &row.group);
+    table.column("TOPIC", of_names, |row| &row.partition.topic);
     table.column("PARTITION", Fixed(10), |row| row.partition.partition);
-    table.column("NEW-OFFSET", Fixed(0), |row| row.offset);
+    table.column("NEW-OFFSET", of_offsets, |row| row.offset);
     table.print();
 }

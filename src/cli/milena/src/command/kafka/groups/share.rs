@@ -53,8 +53,7 @@ async fn act(client: &Client, options: &ShareGroups) -> Outcome {
         delete_offsets(client, delete::only_group(&common.group)?, &options.topic).await
     } else {
         assert!(common.delete, "the parser demands an action");
-        delete::groups(client, KIND, &KIND.selected(client, common).await?).await?;
-        Ok(())
+        delete::groups(client, KIND, &KIND.selected(client, common).await?).await
     }
 }
 

@@ -73,8 +73,7 @@ async fn act(client: &Client, options: &ConsumerGroups) -> Outcome {
         delete::offsets(client, delete::only_group(&groups)?, partitions).await
     } else {
         assert!(common.delete, "the parser demands an action");
-        delete::groups(client, KIND, &groups).await?;
-        Ok(())
+        delete::groups(client, KIND, &groups).await
     }
 }
 

@@ -11,6 +11,7 @@ use milena_runtime::Runtime;
 use milena_terminal::output;
 use milena_types::{ErrorCode, TopicName, TopicPartition};
 
+use super::delete::Deletion;
 use super::options::Common;
 use super::reset::{self, Reset};
 use super::{Kind, connect, delete, list, print_error};
@@ -100,8 +101,7 @@ async fn act(client: &Client, options: &StreamsGroups) -> Outcome {
         delete_with_topics(client, &groups).await
     } else {
         assert!(common.delete, "the parser demands an action");
-        delete::groups(client, KIND, &groups).await?;
-        Ok(())
+        delete::groups(client, KIND, &groups).await
     }
 }
 
@@ -136,6 +136,10 @@ async fn reset_offsets(client: &Client, options: &StreamsGroups, groups: &[Strin
             print_error(format_args!(
                 "One or more topics are not part of the group '{group}'."
             ));
+            if options.common.shift_by.is_some() || options.common.to_current {
+                // These start from the group's offsets, so the tool fails if there is no such group.
+                description(client, &group).await?;
+            }
             continue;
         }
 
@@ -170,14 +174,17 @@ async fn reset_offsets(client: &Client, options: &StreamsGroups, groups: &[Strin
 
 async fn delete_with_topics(client: &Client, groups: &[String]) -> Outcome {
     // A deleted group no longer names its topics.
-    let (allowed, refused) = delete::check(client, KIND, groups).await?;
+    let mut deletion = Deletion::check(client, KIND, groups).await?;
     let mut topics_of = BTreeMap::new();
-    for group in &allowed {
-        topics_of.insert(group, internal_topics::of_group(client, group).await?);
+    for group in &deletion.groups {
+        topics_of.insert(
+            group.clone(),
+            internal_topics::of_group(client, group).await?,
+        );
     }
 
-    let deleted = delete::checked_groups(client, KIND, &allowed, refused).await?;
-    topics_of.retain(|group, topics| deleted.contains(group) && !topics.is_empty());
+    deletion.execute(client).await?;
+    topics_of.retain(|group, topics| deletion.groups.contains(group) && !topics.is_empty());
 
     let mut failures = BTreeMap::new();
     for (group, topics) in &topics_of {
@@ -187,6 +194,7 @@ async fn delete_with_topics(client: &Client, groups: &[String]) -> Outcome {
         }
     }
 
+    deletion.print();
     if !failures.is_empty() {
         output::line("Deletion of some associated internal topics failed:");
         for (group, failure) in failures {
@@ -196,7 +204,7 @@ async fn delete_with_topics(client: &Client, groups: &[String]) -> Outcome {
             ));
         }
     } else if !topics_of.is_empty() {
-        let names = delete::quoted(topics_of.keys().copied());
+        let names = delete::quoted(topics_of.keys());
         output::line(format_args!(
             "Deletion of associated internal topics of the streams groups ({names}) was successful."
         ));
