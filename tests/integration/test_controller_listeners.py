@@ -1,10 +1,12 @@
 """Controllers change their listeners and addresses in a running cluster."""
 
 import signal
+import socket
 
 from harness import programs
 from harness.cluster import CLUSTER_ID, Cluster
 from harness.lab import Lab, Process, free_port, run
+from harness.waiting import until
 
 PLAIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="b" user_a="b";'
 
@@ -40,9 +42,12 @@ def test_a_broker_reaches_the_leader_at_a_listener_that_the_voter_set_lacks(lab:
 
 
 def test_a_voter_keeps_its_address_until_it_answers_at_the_new_one(lab: Lab) -> None:
-    clients, first, second, moved, mistyped = (f"127.0.0.1:{free_port()}" for _ in range(5))
-    directories = [run([programs.milena(), "random-uuid"]).strip() for _ in range(2)]
-    voters = f"1@{first}:{directories[0]},2@{second}:{directories[1]}"
+    clients, moved = (f"127.0.0.1:{free_port()}" for _ in range(2))
+    addresses = {node: f"127.0.0.1:{free_port()}" for node in (1, 2, 3)}
+    voters = ",".join(f"{node}@{address}:{run([programs.milena(), 'random-uuid']).strip()}" for node, address in addresses.items())
+    # It takes connections, and never answers.
+    silent = lab.enter_context(socket.create_server(("127.0.0.1", 0)))
+    mistyped = f"127.0.0.1:{silent.getsockname()[1]}"
 
     def start(node: int, listener: str, advertised: str) -> Process:
         own = f"PLAINTEXT://{clients}," if node == 1 else ""
@@ -52,27 +57,28 @@ def test_a_voter_keeps_its_address_until_it_answers_at_the_new_one(lab: Lab) -> 
             "log.dirs": lab.folder / f"node{node}",
             "listeners": f"{own}CONTROLLER://{listener}",
             "advertised.listeners": f"{own}CONTROLLER://{advertised}",
-            "controller.quorum.bootstrap.servers": first,
-            # Node 1 always leads, and waits for node 2 to restart.
-            "controller.quorum.fetch.timeout.ms": 600_000,
-            "controller.quorum.election.timeout.ms": 500 if node == 1 else 600_000,
+            "controller.quorum.bootstrap.servers": ",".join(addresses.values()),
         }
         file = lab.properties(f"node{node}", settings)
-        run([programs.milena(), "format", "--config", file, "--cluster-id", CLUSTER_ID, "--initial-controllers", voters, "--ignore-formatted"])
+        if not (lab.folder / f"node{node}").exists():
+            run([programs.milena(), "format", "--config", file, "--cluster-id", CLUSTER_ID, "--initial-controllers", voters])
         return Process(lab, f"node{node}", [programs.milena(), "serve", "--config", file])
 
     def quorum() -> str:
-        return run(["kafka-metadata-quorum", "--bootstrap-server", clients, "describe", "--status"], executable=programs.milena())
+        command = ["kafka-metadata-quorum", "--bootstrap-server", clients, "describe", "--status"]
+        return until("the quorum has a leader", lambda: run(command, executable=programs.milena(), check=False))
 
-    leader = start(1, first, first)
-    follower = start(2, second, second)
-    leader.until_printed(Cluster.READY)
+    nodes = {node: start(node, address, address) for node, address in addresses.items()}
+    nodes[1].until_printed(Cluster.READY)
 
-    follower.kill()
-    follower = start(2, second, mistyped)
-    leader.until("has dealt with the address", lambda: "check its advertised.listeners" in leader.output() or mistyped in quorum())
-    assert second in quorum()
+    # Node 3 cannot be elected while its log lacks this change.
+    nodes[3].kill()
+    run([programs.milena(), "topic", "create", "orders", "-b", clients])
 
-    follower.kill()
-    start(2, moved, moved)
-    leader.until("has stored the address", lambda: moved in quorum())
+    nodes[3] = start(3, addresses[3], mistyped)
+    until("the leader has dealt with the address", lambda: "check its advertised.listeners" in nodes[1].output() + nodes[2].output() or mistyped in quorum())
+    assert addresses[3] in quorum()
+
+    nodes[3].kill()
+    start(3, moved, moved)
+    until("the leader has stored the address", lambda: moved in quorum())

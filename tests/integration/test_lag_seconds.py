@@ -2,6 +2,8 @@
 
 import json
 import re
+import socket
+import struct
 import time
 
 from confluent_kafka import Consumer, Producer, TopicPartition
@@ -124,3 +126,41 @@ def test_a_record_that_is_only_in_the_object_store_has_an_age(lab: Lab) -> None:
     until("the old segments have left the disk", lambda: all(int(path.stem) >= 2 for path in folder.glob("*.log")))
     shop.commit("billing", 1)
     shop.expect({("billing", 0): 7})
+
+
+def test_the_age_of_a_recent_record_in_a_busy_log_is_at_most_a_second_too_high(lab: Lab) -> None:
+    shop = Shop(lab)
+    shop.milena("topic", "create", "orders")
+    producer = shop.producer({"batch.num.messages": 1})
+    first = time.time() - 40
+    for index in range(400):
+        producer.produce("orders", "x" * 1000, timestamp=int(1000 * (first + index / 10)))
+    assert producer.flush(PATIENCE_SECONDS) == 0
+
+    for offset in (150, 301):
+        shop.commit("billing", offset)
+        written = first + offset / 10
+        before = time.time()
+        [group] = json.loads(shop.milena("group", "lag", "--json"))
+        assert int(before - written) <= group["lag_seconds"] <= time.time() - written + 1
+
+
+def test_only_a_user_who_may_describe_a_topic_learns_the_times_of_its_records(lab: Lab) -> None:
+    authorizer = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true"}
+    shop = Shop(lab, settings=authorizer)
+    shop.milena("topic", "create", "orders")
+    write(shop.producer(), [3])
+
+    def time_of_first_record() -> int:
+        header = struct.pack(">hhih", 2, 6, 1, -1) + b"\0"
+        partition = struct.pack(">iiq", 0, -1, -1) + b"\0"
+        offsets = b"\1\x94\x9a\x01\x08" + struct.pack(">q", 0)
+        request = header + struct.pack(">ib", -1, 0) + b"\2\7orders\2" + partition + b"\0" + offsets
+        with socket.create_connection(("127.0.0.1", int(shop.bootstrap.split(":")[1])), PATIENCE_SECONDS) as connection:
+            connection.sendall(struct.pack(">i", len(request)) + request)
+            reply = connection.makefile("rb")
+            return int.from_bytes(reply.read(int.from_bytes(reply.read(4), "big"))[-8:], "big", signed=True)
+
+    assert time_of_first_record() == shop.records("orders")[0]["timestamp"]
+    shop.milena("acl", "allow", "ann", "--topic", "orders", "-o", "describe")
+    until("the time is unknown", lambda: time_of_first_record() == -2)

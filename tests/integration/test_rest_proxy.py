@@ -139,6 +139,15 @@ def test_keys_go_where_the_hash_of_java_puts_them(node: Cluster) -> None:
     assert [report["partition_id"] for report in reports] == [expected[key] for key in keys]
 
 
+def test_a_record_that_the_broker_refuses_takes_no_other_with_it(node: Cluster) -> None:
+    node.milena("topic", "create", "compacted", "--set", "cleanup.policy=compact")
+    records = [{"key": "a", "value": 1}, {"value": "no key"}, {"key": "b", "value": 2}]
+    _, answer = post_v2(node, "compacted", json.dumps({"records": records}))
+
+    assert [offset["error_code"] for offset in answer["offsets"]] == [None, 50002, None]
+    assert sorted(record["value"] for record in node.records("compacted")) == ["1", "2"]
+
+
 def test_a_refused_request_says_why_and_writes_nothing(node: Cluster) -> None:
     node.milena("topic", "create", "empty")
     for path, body, headers, code, words in [
@@ -180,8 +189,10 @@ def test_no_success_without_the_acknowledgement_of_the_brokers(lab: Lab) -> None
 
 
 def test_a_user_writes_only_where_the_acls_allow_it(lab: Lab) -> None:
-    cluster = SecuredCluster(lab, services=("rest",), settings={"milena.http.users": "script:secret"})
-    for topic in ("hers", "other", "_schemas", "connect-configs"):
+    worker = lab.properties("etl", {"offset.storage.topic": "etl-positions"})
+    elsewhere = {"milena.connect.config": worker, "milena.registry.topic": "types"}
+    cluster = SecuredCluster(lab, services=("rest",), settings={"milena.http.users": "script:secret", **elsewhere})
+    for topic in ("hers", "other", "_schemas", "connect-configs", "etl-positions", "types"):
         cluster.milena("topic", "create", topic)
     cluster.milena("acl", "allow", "ann", "--topic", "hers", "--topic", "new", "-o", "write")
     cluster.milena("acl", "allow", "ann", "--topic", "other", "-o", "read")
@@ -197,6 +208,8 @@ def test_a_user_writes_only_where_the_acls_allow_it(lab: Lab) -> None:
         (script, "hers", 200),
         (script, "_schemas", 403),
         (script, "connect-configs", 403),
+        (script, "etl-positions", 403),
+        (script, "types", 403),
     ]:
         assert post_v2(cluster, topic, headers=headers)[0] == status, topic
         assert post_v3(cluster, topic, {}, headers=headers)[0] == status, topic

@@ -26,7 +26,7 @@ newCluster: null
 clusterId: ""
 clusterDomain: cluster.local
 
-# Any of console, registry, connect and sql. Each node runs those that are named, behind the Service.
+# Any of console, registry, connect, sql and rest. Each node runs those that are named, behind the Service.
 companions: []
 
 # The label of a pod that is its broker.rack, such as topology.kubernetes.io/zone. Kubernetes copies

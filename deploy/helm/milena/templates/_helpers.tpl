@@ -87,7 +87,7 @@ labels:
 
 {{/* The port of the HTTP service that is passed. */}}
 {{- define "milena.port" -}}
-{{ get (dict "metrics" 9404 "console" 8080 "registry" 8081 "connect" 8083 "sql" 8088) . }}
+{{ get (dict "metrics" 9404 "console" 8080 "registry" 8081 "connect" 8083 "sql" 8088 "rest" 8082) . }}
 {{- end -}}
 
 {{- define "milena.firstNodePort" -}}

@@ -88,15 +88,15 @@ pub(crate) fn when_input_closes(action: impl FnOnce() + Send + 'static) {
     });
 }
 
-/// The topics for configurations and errors that the file of the node's Connect worker names.
+/// The topics that the file of the node's Connect worker names with one of `keys`.
 #[cfg(any(feature = "console", feature = "rest"))]
-pub(crate) fn connect_topics(http: &HttpConfig) -> Result<Vec<String>, Problem> {
+pub(crate) fn connect_topics(http: &HttpConfig, keys: &[&str]) -> Result<Vec<String>, Problem> {
     use milena_config::Setting;
     use milena_terminal::input::sources;
 
     let mut topics = Vec::new();
     for Setting { key, value, .. } in sources::read_settings(http.connect_config.as_deref())? {
-        if key == "config.storage.topic" || key == "status.storage.topic" {
+        if keys.contains(&key.as_str()) {
             topics.push(value.trim().to_owned());
         }
     }

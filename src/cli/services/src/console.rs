@@ -122,7 +122,10 @@ impl RunConsole {
             registry_owner: None,
             connect: url(&http.connect),
             sql: url(&http.sql),
-            connect_topics: child::connect_topics(&http)?,
+            connect_topics: child::connect_topics(
+                &http,
+                &["config.storage.topic", "status.storage.topic"],
+            )?,
             clusters: Vec::new(),
         };
         let clusters = vec![Cluster {

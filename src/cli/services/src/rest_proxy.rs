@@ -3,7 +3,7 @@
 use clap::Args;
 use milena_access::ClusterLogin;
 use milena_client::{HostPort, SecuritySettings};
-use milena_config::HttpConfig;
+use milena_config::{HttpConfig, RegistryConfig};
 use milena_host::Host;
 use milena_http::Server;
 use milena_rest::{RestProxy, Settings};
@@ -45,9 +45,18 @@ pub async fn run_child(host: &Host, options: RunChild) -> Result<(), Problem> {
         .await
         .map_err(|error| failed(&error))?;
 
+    let keys = [
+        "config.storage.topic",
+        "offset.storage.topic",
+        "status.storage.topic",
+    ];
+    let mut state_topics = child::connect_topics(&http, &keys)?;
+    let registry = RegistryConfig::new(&parent.settings).map_err(|error| failed(&error))?;
+    state_topics.push(registry.topic.to_string());
+
     let settings = Settings {
         http: http.clone(),
-        connect_topics: child::connect_topics(&http)?,
+        state_topics,
     };
     let proxy = RestProxy::new(runtime, &login, settings);
 

@@ -214,9 +214,13 @@ impl Companions {
             if service.command == "sql-server" {
                 settings.push(json!(["log.dirs", config.log_dirs.join(",")]));
             }
-            // The console and the REST proxy guard the topics that this file names.
-            if matches!(service.command, "console" | "rest-server")
-                && !config.http.connect.is_empty()
+            // The console and the REST proxy guard the topics of other services.
+            let is_proxy = service.command == "rest-server";
+            if is_proxy {
+                let topic = config.registry.topic.as_str();
+                settings.push(json!(["milena.registry.topic", topic]));
+            }
+            if (is_proxy || (service.command == "console" && !config.http.connect.is_empty()))
                 && let Some(file) = &config.http.connect_config
             {
                 settings.push(json!(["milena.connect.config", file]));

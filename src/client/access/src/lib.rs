@@ -10,6 +10,7 @@
 
 mod caller;
 mod cluster;
+mod connect_topics;
 mod creator;
 mod gate;
 mod https;
@@ -18,6 +19,7 @@ mod need;
 
 pub use caller::{Caller, Denial};
 pub use cluster::{ClusterLogin, UserListener, open_address};
+pub use connect_topics::is_named_like_connect;
 pub use creator::{Creator, Creators};
 pub use https::https_settings;
 pub use milena_config::AuthorizerSettings;

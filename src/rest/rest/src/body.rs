@@ -22,6 +22,8 @@ use crate::Error;
 pub const RECORDS_MAX: usize = 10_000;
 /// The most headers of a record.
 pub const HEADERS_MAX: usize = 1_000;
+/// The most headers in a body. An empty one takes five times its text in memory.
+pub const ALL_HEADERS_MAX: usize = 50_000;
 /// The most levels of arrays and objects in a body. Each takes stack.
 pub const DEPTH_MAX: usize = 200;
 /// How much of an unknown name a message repeats.
@@ -116,8 +118,18 @@ pub fn read_v3(body: &[u8]) -> Result<Vec<Result<Record, Error>>, Error> {
         texts.push(reader.raw().map_err(not_json)?);
     }
 
-    let record = |text| record_v3(text).map_err(Error::bad_request);
-    Ok(texts.into_iter().map(record).collect())
+    let mut records = Vec::new();
+    let mut headers = 0;
+    for text in texts {
+        let record = record_v3(text).map_err(Error::bad_request);
+        headers += record.as_ref().map_or(0, |record| record.headers.len());
+        if headers > ALL_HEADERS_MAX {
+            let message = format!("The body has more than {ALL_HEADERS_MAX} headers");
+            return Err(Error::Refused(StatusCode::PAYLOAD_TOO_LARGE, message));
+        }
+        records.push(record);
+    }
+    Ok(records)
 }
 
 /// A reader at the start of `body`, which has some text.

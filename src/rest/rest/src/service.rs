@@ -1,16 +1,19 @@
 //! Checks the rights of a request, sends its records, and waits for their acknowledgements.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_access::{Caller, ClusterLogin, Need, Operation};
+use bytes::Bytes;
+use milena_access::{Caller, ClusterLogin, Need, Operation, is_named_like_connect};
 use milena_client::{
-    Client, ClientConfig, ClientError, Delivery, Producer, ProducerConfig, ProducerRecord,
-    TopicInfo,
+    Client, ClientConfig, ClientError, Delivered, Delivery, ProduceError, Producer, ProducerConfig,
+    ProducerRecord, TopicInfo,
 };
 use milena_config::HttpConfig;
 use milena_http::{Request, Response, Scrape, Service, StatusCode, header};
 use milena_metrics::{Counter, Metric};
+use milena_runtime::sync::Mutex;
 use milena_runtime::{BoxFuture, Runtime};
 use milena_types::{ErrorCode, Instant, PartitionIndex, TopicName};
 
@@ -28,8 +31,8 @@ const RECORDS: Metric = Metric::counter(
 pub struct Settings {
     /// The limits of its listeners.
     pub http: HttpConfig,
-    /// The topics that the file of the node's Connect worker names for its state.
-    pub connect_topics: Vec<String>,
+    /// The topics that the node's settings name for the state of Connect and the registry.
+    pub state_topics: Vec<String>,
 }
 
 /// The service. All requests share one idempotent producer with `acks=all`.
@@ -37,11 +40,13 @@ pub struct RestProxy {
     runtime: Runtime,
     client: Client,
     producer: Producer,
+    /// Sends one record at a time, so that no other shares its batch.
+    lone_producer: Mutex<Producer>,
     /// How long after its start a request may still hand records to the producer.
     queue_timeout: Duration,
     /// Whether the proxy's login may do more than an anonymous client.
     is_protected: bool,
-    connect_topics: Vec<String>,
+    state_topics: Vec<String>,
     written: Counter,
     failed: Counter,
 }
@@ -82,11 +87,12 @@ impl RestProxy {
 
         Arc::new(RestProxy {
             runtime: runtime.clone(),
-            producer: Producer::new(&client, producer_config),
+            producer: Producer::new(&client, producer_config.clone()),
+            lone_producer: Mutex::new(Producer::new(&client, producer_config)),
             client,
             queue_timeout,
             is_protected: login.is_protected,
-            connect_topics: settings.connect_topics,
+            state_topics: settings.state_topics,
             written: Counter::default(),
             failed: Counter::default(),
         })
@@ -120,25 +126,24 @@ impl RestProxy {
                 partition,
                 format,
             } => {
+                let admitted = self.before(deadline, self.admit(&caller, topic)).await;
+                let destination = admitted.ok_or_else(no_answer)??;
+                destination.require_partition(partition)?;
+
                 let mut records = Vec::new();
                 for mut record in body::read_v2(request.body(), format)? {
                     record.partition = record.partition.or(partition);
                     records.push(Ok(record));
                 }
 
-                let admitted = self.before(deadline, self.admit(&caller, topic)).await;
-                let destination = admitted.ok_or_else(no_answer)??;
-                destination.require_partition(partition)?;
-
                 let outcomes = self.produce(&destination, records, deadline).await;
                 Ok(answer::produced_v2(&outcomes))
             }
             Route::ProduceV3 { topic } => {
-                let records = body::read_v3(request.body())?;
-
                 let admitted = self.before(deadline, self.admit(&caller, topic)).await;
                 let destination = admitted.ok_or_else(no_answer)??;
 
+                let records = body::read_v3(request.body())?;
                 let outcomes = self.produce(&destination, records, deadline).await;
                 Ok(answer::produced_v3(&destination.cluster_id, &outcomes))
             }
@@ -182,15 +187,10 @@ impl RestProxy {
         })
     }
 
-    /// Whether `topic` is named like `_schemas` or `docker-connect-configs`, or belongs to the
-    /// node's Connect worker.
+    /// Whether a service may keep its state in `topic`, as in `_schemas`.
     fn may_hold_state(&self, topic: &str) -> bool {
-        const ENDINGS: [&str; 5] = ["config", "configs", "offsets", "status", "statuses"];
-
-        let names_connect = topic.split(['-', '_', '.']).any(|word| word == "connect");
-        let has_ending = ENDINGS.iter().any(|ending| topic.ends_with(ending));
-        let is_of_worker = self.connect_topics.iter().any(|name| name == topic);
-        topic.starts_with('_') || (names_connect && has_ending) || is_of_worker
+        let is_named = self.state_topics.iter().any(|name| name == topic);
+        is_named || topic.starts_with('_') || is_named_like_connect(topic)
     }
 
     /// Queues all records in their order before it waits for any, so that they share batches.
@@ -201,54 +201,73 @@ impl RestProxy {
         deadline: Instant,
     ) -> Vec<Outcome> {
         let mut queued = Vec::new();
-        for record in records {
+        for record in &records {
             queued.push(match record {
-                Ok(record) => self.queue(destination, record, deadline).await,
+                Ok(record) => {
+                    self.queue(&self.producer, destination, record, deadline)
+                        .await
+                }
+                Err(error) => Err(error.clone()),
+            });
+        }
+
+        let mut results = Vec::new();
+        for delivery in queued {
+            results.push(match delivery {
+                Ok(delivery) => delivery.await.map_err(Error::from),
                 Err(error) => Err(error),
             });
         }
 
-        let mut outcomes = Vec::new();
-        for entry in queued {
-            let outcome = match entry {
-                Ok((record, delivery)) => match delivery.await {
-                    Ok(delivered) => Ok((record, delivered)),
-                    Err(error) => Err(error.into()),
-                },
-                Err(error) => Err(error),
-            };
+        for (index, record) in to_send_alone(&records, &results) {
+            results[index] = self.send_alone(destination, record, deadline).await;
+        }
 
-            if outcome.is_ok() {
+        let mut outcomes = Vec::new();
+        for (record, result) in records.into_iter().zip(results) {
+            if result.is_ok() {
                 self.written.inc();
             } else {
                 self.failed.inc();
             }
-            outcomes.push(outcome);
+            outcomes.push(record.and_then(|record| Ok((record, result?))));
         }
         outcomes
     }
 
-    async fn queue(
+    async fn send_alone(
         &self,
         destination: &Destination,
-        mut record: Record,
+        record: &Record,
         deadline: Instant,
-    ) -> Result<(Record, Delivery), Error> {
+    ) -> Result<Delivered, Error> {
+        let turn = self.before(deadline, self.lone_producer.lock()).await;
+        let producer = turn.ok_or(Error::NotSent)?;
+        let delivery = self.queue(&producer, destination, record, deadline).await?;
+        Ok(delivery.await?)
+    }
+
+    async fn queue(
+        &self,
+        producer: &Producer,
+        destination: &Destination,
+        record: &Record,
+        deadline: Instant,
+    ) -> Result<Delivery, Error> {
         destination.require_partition(record.partition)?;
 
-        let bytes_of = |data: &Option<Data>| data.as_ref()?.bytes.clone();
-        let sending = self.producer.send(ProducerRecord {
+        let sending = producer.send(ProducerRecord {
             topic: destination.topic.clone(),
             partition: record.partition,
             timestamp: record.timestamp,
-            key: bytes_of(&record.key),
-            value: bytes_of(&record.value),
-            headers: std::mem::take(&mut record.headers),
+            key: bytes_of(record.key.as_ref()).cloned(),
+            value: bytes_of(record.value.as_ref()).cloned(),
+            headers: record.headers.clone(),
         });
 
         // A call of `send` that is dropped while it waits has not queued its record.
         let delivery = self.before(deadline, sending).await;
-        Ok((record, delivery.ok_or(Error::NotSent)??))
+        Ok(delivery.ok_or(Error::NotSent)??)
     }
 
     /// `None` if `wait` has not ended by `deadline`. After the deadline it does not even start, so
@@ -284,6 +303,42 @@ impl Service for RestProxy {
     fn refusal(&self, status: StatusCode, message: &str) -> Response {
         answer::refusal(&Error::Refused(status, message.to_owned()))
     }
+}
+
+fn bytes_of(data: Option<&Data>) -> Option<&Bytes> {
+    data?.bytes.as_ref()
+}
+
+/// A broker refuses a whole batch for one invalid record, which may be another user's. Returns the
+/// records that get a second attempt for that reason, in their order. None of them may overtake a later
+/// one with the same key and partition that is written already.
+fn to_send_alone<'a>(
+    records: &'a [Result<Record, Error>],
+    results: &[Result<Delivered, Error>],
+) -> Vec<(usize, &'a Record)> {
+    let mut written_later = BTreeSet::new();
+    let mut again = Vec::new();
+    for (index, (record, result)) in records.iter().zip(results).enumerate().rev() {
+        let Ok(record) = record else {
+            continue;
+        };
+
+        let sequence = (bytes_of(record.key.as_ref()), record.partition);
+        match result {
+            Ok(_) if sequence != (None, None) => {
+                written_later.insert(sequence);
+            }
+            Err(Error::Produce(ProduceError::Refused {
+                code: ErrorCode::InvalidRecord | ErrorCode::InvalidTimestamp,
+                maybe_appended: false,
+                ..
+            })) if !written_later.contains(&sequence) => again.push((index, record)),
+            _ => {}
+        }
+    }
+
+    again.reverse();
+    again
 }
 
 fn no_answer() -> Error {

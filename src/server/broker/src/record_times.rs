@@ -1,15 +1,17 @@
 //! Finds out when the next record at an offset was written, for the lag of groups in seconds.
 //!
 //! The index in memory answers for the recent records of a busy log. Other records are read by one task
-//! at a time, so that a disk that hangs blocks one read, however often the question is repeated.
+//! for each disk, and one for the object store. So a disk that hangs blocks one read, however often the
+//! question is repeated, and hides no record on another disk.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use milena_runtime::sync::{Mutex, mpsc};
-use milena_runtime::{Lane, OffLane, Runtime, select};
+use milena_runtime::{Lane, OffLane, Runtime, Shared, select};
 use milena_security::acl::{Access, Operation};
-use milena_types::{ErrorCode, Instant, LeaderEpoch, Offset};
+use milena_types::{DirectoryId, ErrorCode, Instant, LeaderEpoch, Offset};
 use milena_wire::record_times::{NextRecord, Position};
 
 use crate::partition::Partition;
@@ -24,7 +26,7 @@ const READING_TIME: Duration = Duration::from_millis(500);
 const PRECISION_MS: i64 = 1_000;
 /// An older estimate is checked by a read. Only markers may follow the offset, and then a reader that
 /// has all records would seem to fall ever further behind.
-const ESTIMATE_AGE_MAX_MS: u64 = 60_000;
+pub(crate) const ESTIMATE_AGE_MAX_MS: u64 = 60_000;
 
 /// Answers for the partitions that this broker leads.
 #[derive(Clone)]
@@ -32,7 +34,14 @@ pub(crate) struct RecordTimes {
     runtime: Runtime,
     off_lane: OffLane,
     remote_reads: RemoteReads,
-    turn: Arc<Mutex<()>>,
+    turns: Shared<BTreeMap<Source, Arc<Mutex<()>>>>,
+}
+
+/// Where a record is read.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Source {
+    Disk(DirectoryId),
+    Store,
 }
 
 /// A record that must be read.
@@ -54,7 +63,7 @@ impl RecordTimes {
             runtime: runtime.clone(),
             off_lane: off_lane.clone(),
             remote_reads: remote_reads.clone(),
-            turn: Arc::default(),
+            turns: runtime.shared(BTreeMap::new()),
         }
     }
 
@@ -67,7 +76,7 @@ impl RecordTimes {
         positions: &[Position],
     ) -> Vec<NextRecord> {
         let mut records = vec![NextRecord::Unknown; positions.len()];
-        let mut unread = Vec::new();
+        let mut unread: BTreeMap<Source, Vec<Unread>> = BTreeMap::new();
         let mut budget = WorkBudget::new();
         let now = self.runtime.clock.wall();
 
@@ -90,7 +99,12 @@ impl RecordTimes {
             } else if let Some(record) = recent {
                 records[number] = record;
             } else {
-                unread.push(Unread {
+                let source = if from < readable.view.local_start() {
+                    Source::Store
+                } else {
+                    Source::Disk(partition.directory_id())
+                };
+                unread.entry(source).or_default().push(Unread {
                     number,
                     partition,
                     readable,
@@ -104,8 +118,11 @@ impl RecordTimes {
 
         let deadline = self.runtime.clock.now().after(READING_TIME);
         let (sender, mut answers) = mpsc::unbounded_channel();
-        let reading = self.clone().read_all(unread, deadline, sender);
-        self.runtime.spawn(Lane::Data, "record-times", reading);
+        for (source, all) in unread {
+            let reading = self.clone().read_all(source, all, deadline, sender.clone());
+            self.runtime.spawn(Lane::Data, "record-times", reading);
+        }
+        drop(sender);
 
         let mut too_late = self.runtime.sleep_until(deadline);
         loop {
@@ -122,12 +139,16 @@ impl RecordTimes {
     /// Ends when nobody waits for its `answers` any more.
     async fn read_all(
         self,
+        source: Source,
         all: Vec<Unread>,
         deadline: Instant,
         answers: mpsc::UnboundedSender<(usize, NextRecord)>,
     ) {
+        let turn = self
+            .turns
+            .with_now(|turns| turns.entry(source).or_default().clone());
         let _turn = select! {
-            turn = self.turn.lock() => turn,
+            turn = turn.lock() => turn,
             () = self.runtime.sleep_until(deadline) => return,
         };
 

@@ -188,6 +188,10 @@ impl BrokerService {
             Ok(Decoded::Produce(body)) => {
                 return Call::pipelined(produce::handle(broker, access, request, body).await);
             }
+            Ok(Decoded::ListOffsets(body)) => {
+                let handled = handler::list_offsets::handle(broker, access, request, *body);
+                return Box::pin(handled).await.into();
+            }
             Ok(Decoded::Private(private)) => {
                 return Box::pin(extension::handle(broker, access, request, *private)).await;
             }
@@ -217,7 +221,6 @@ impl BrokerService {
     async fn answer_other(&self, access: &Access, request: Request) -> ReplyFuture {
         let broker = &self.0;
         match request.key {
-            ApiKey::ListOffsets => handler::list_offsets::handle(broker, access, request).await,
             ApiKey::OffsetForLeaderEpoch => {
                 handler::offset_for_leader_epoch::handle(broker, access, request).await
             }

@@ -43,6 +43,7 @@ mod metrics;
 pub mod names;
 pub mod offline;
 mod peers;
+mod probes;
 mod published;
 pub mod quorum_state;
 mod rpc_port;

@@ -22,6 +22,7 @@ use milena_wire::{Request as WireRequest, Str};
 
 use crate::metrics::report_traffic;
 use crate::peers::{QuorumPort, Reply, SendError};
+use crate::probes::Probes;
 use crate::wire::{self, Context, ResponseError, fetch};
 
 /// The maximum size of a response: the fetched batches, with room for the other fields.
@@ -59,6 +60,7 @@ struct Inner {
     config: RpcPortConfig,
     peers: Shared<BTreeMap<(String, u16), PeerState>>,
     traffic: Shared<Traffic>,
+    probes: Probes,
 }
 
 /// The state of the connection to a peer.
@@ -94,6 +96,7 @@ impl RpcPort {
             config,
             peers: runtime.shared(BTreeMap::new()),
             traffic: runtime.shared(Traffic::default()),
+            probes: Probes::new(runtime),
         }))
     }
 
@@ -105,6 +108,16 @@ impl RpcPort {
     /// Cluster and listener of the messages.
     pub(crate) fn context(&self) -> Context<'_> {
         self.0.context()
+    }
+
+    pub(crate) fn probes(&self) -> &Probes {
+        &self.0.probes
+    }
+
+    /// Whether this node would call a voter at the same place with either list of endpoints.
+    pub(crate) fn is_same_address(&self, old: &[Endpoint], new: &[Endpoint]) -> bool {
+        let address = |endpoints| self.0.preferred(endpoints).map(|at| (&at.host, at.port));
+        address(old) == address(new)
     }
 
     /// Asks `voter` which versions of `kraft.version` it supports. Fails if it does not answer or

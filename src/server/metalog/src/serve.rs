@@ -230,21 +230,16 @@ async fn check_new_address(
         return Ok(());
     };
     let known = voters.set.endpoints(voter.key.id);
-    if known.is_empty() || known == voter.endpoints {
+    if known.is_empty() || port.is_same_address(known, &voter.endpoints) {
         return Ok(());
     }
 
-    let answer = port.kraft_versions(voter, metalog.node_id(), leadership.epoch);
-    answer.await.map(drop).inspect_err(|_| {
-        let addresses = voter.endpoints.iter();
-        let addresses = Vec::from_iter(addresses.map(|at| format!("{}:{}", at.host, at.port)));
-        tracing::warn!(
-            voter = %voter.key.id,
-            reported = addresses.join(","),
-            "a voter does not answer at the address that it reports, so it keeps its old one; check \
-             its advertised.listeners"
-        );
-    })
+    let probes = port.probes();
+    let answers = probes.answers(port, voter, metalog.node_id(), leadership.epoch);
+    answers
+        .await
+        .then_some(())
+        .ok_or(ErrorCode::RequestTimedOut)
 }
 
 fn decode<R: WireRequest>(request: &Request) -> Result<R, DecodeError> {

@@ -404,7 +404,8 @@ fn records_that_a_changed_log_lacks_are_kept() {
 
 #[test]
 fn the_records_of_a_missing_segment_are_kept_unless_they_are_below_the_log_start() {
-    for is_below_start in [false, true] {
+    for (is_below_start, has_marker) in [(false, true), (true, true), (false, false), (true, false)]
+    {
         let story = Story::new(ROOMY);
         let mut log = story.busy_log(DIR);
         let before = story.disk.contents(SEGMENT).unwrap().len();
@@ -423,8 +424,16 @@ fn the_records_of_a_missing_segment_are_kept_unless_they_are_below_the_log_start
 
         story.disk.power_loss_losing_all();
         story.disk.vanish(SEGMENT);
+        if !has_marker {
+            story.disk.vanish(&story.marker(DIR).unwrap());
+        }
+
         let story = story.after_power_loss();
-        let is_kept = story.kept().iter().any(|kept| kept.ends_with(&apple));
+        let is_kept = story
+            .kept()
+            .concat()
+            .windows(apple.len())
+            .any(|kept| kept == apple);
         assert_eq!(is_kept, !is_below_start);
     }
 }

@@ -70,6 +70,13 @@ impl RemoteBatches {
     }
 }
 
+/// Whether a reader comes back for the following batches.
+#[derive(Clone, Copy)]
+enum Purpose {
+    Stream { max_bytes: usize },
+    Peek,
+}
+
 impl RemoteLog<'_> {
     /// The batches from the one that contains `from`, which all end below `below`. They have at
     /// most `max_bytes`, unless the first batch is larger.
@@ -79,10 +86,25 @@ impl RemoteLog<'_> {
         below: Offset,
         max_bytes: usize,
     ) -> Result<RemoteBatches, TierError> {
+        self.read_for(Purpose::Stream { max_bytes }, from, below)
+            .await
+    }
+
+    /// As [`RemoteLog::read`] for one batch, without reading ahead.
+    pub async fn peek(&self, from: Offset, below: Offset) -> Result<RemoteBatches, TierError> {
+        self.read_for(Purpose::Peek, from, below).await
+    }
+
+    async fn read_for(
+        &self,
+        purpose: Purpose,
+        from: Offset,
+        below: Offset,
+    ) -> Result<RemoteBatches, TierError> {
         let mut position = from;
         while position < self.end.min(below) {
             let segment = self.segment_at(position)?;
-            if let Some(batches) = self.read_in(&segment, position, below, max_bytes).await? {
+            if let Some(batches) = self.read_in(&segment, position, below, purpose).await? {
                 return Ok(batches);
             }
 
@@ -140,8 +162,13 @@ impl RemoteLog<'_> {
         segment: &LogSegment,
         from: Offset,
         below: Offset,
-        max_bytes: usize,
+        purpose: Purpose,
     ) -> Result<Option<RemoteBatches>, TierError> {
+        let max_bytes = match purpose {
+            Purpose::Stream { max_bytes } => max_bytes,
+            Purpose::Peek => 1,
+        };
+
         let index = self.reader.index(&segment.key).await?;
         let Some((mut number, mut block)) = self.first_block(&index, from, segment.end).await?
         else {
@@ -169,10 +196,12 @@ impl RemoteLog<'_> {
             }
         }
 
-        self.reader.read_ahead(&index, number, || {
-            let next = self.segments.containing(segment.end)?;
-            (segment.end < self.end).then_some(next.key)
-        });
+        if matches!(purpose, Purpose::Stream { .. }) {
+            self.reader.read_ahead(&index, number, || {
+                let next = self.segments.containing(segment.end)?;
+                (segment.end < self.end).then_some(next.key)
+            });
+        }
         Ok(Some(batches))
     }
 

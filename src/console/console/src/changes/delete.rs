@@ -142,12 +142,8 @@ impl Deletable {
 
 /// Whether the node's worker names `topic`, or its name is like `docker-connect-offsets`.
 pub fn is_of_connect(call: &Call<'_>, topic: &str) -> bool {
-    const ENDINGS: [&str; 5] = ["config", "configs", "offsets", "status", "statuses"];
-
-    let has_word = topic.split(['-', '_', '.']).any(|word| word == "connect");
-    let has_ending = ENDINGS.iter().any(|ending| topic.ends_with(ending));
     let known = &call.context.settings.connect_topics;
-    (has_word && has_ending) || known.iter().any(|name| name == topic)
+    milena_access::is_named_like_connect(topic) || known.iter().any(|name| name == topic)
 }
 
 fn not_previewed() -> Error {

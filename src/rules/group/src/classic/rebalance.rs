@@ -48,7 +48,10 @@ impl Classic {
 
     fn begin_rebalance(&mut self, decision: &mut Decision<'_>, reason: Arguments<'_>) {
         always!(!matches!(self.phase, Phase::Preparing { .. }));
-        decision.record(EventKind::RebalanceCause, reason);
+        decision.record(
+            EventKind::RebalanceCause,
+            format_args!("{reason} (in generation {})", self.generation),
+        );
 
         // The interrupted generation has no assignment, and that of the one before it is over.
         if let Phase::Completing { .. } = self.phase {

@@ -18,7 +18,6 @@ use milena_wire::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
 };
 
-use super::undecodable;
 use crate::broker::Broker;
 use crate::coordinators::broker_connections::CLIENT_ID_PREFIX;
 use crate::coordinators::end_offsets::DEBUGGING_REPLICA;
@@ -81,12 +80,12 @@ const NOTHING: Found = Found {
 };
 
 /// Answers.
-pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let body: ListOffsetsRequest = match request.decode() {
-        Ok(body) => body,
-        Err(error) => return undecodable(&error),
-    };
-
+pub async fn handle(
+    broker: &Arc<Broker>,
+    access: &Access,
+    request: Request,
+    body: ListOffsetsRequest,
+) -> ReplyFuture {
     // Brokers ask each other for the lag of groups, which ends at the high watermark. They need no
     // permission for each topic, since they may fetch all records anyway.
     let is_broker = body.replica_id == DEBUGGING_REPLICA && is_from_broker(&request, access);

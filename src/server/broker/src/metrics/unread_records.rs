@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use milena_runtime::{Runtime, Shared};
 use milena_security::acl::Access;
-use milena_types::{Instant, NodeId, Offset, PartitionIndex, TopicId};
+use milena_types::{Instant, NodeId, Offset, PartitionIndex, Timestamp, TopicId};
 use milena_wire::Str;
 use milena_wire::record_times::{self, NextRecord, Position};
 
 use super::lag::LagSource;
 use super::questions::{Questions, Target};
-use crate::record_times::RecordTimes;
+use crate::record_times::{ESTIMATE_AGE_MAX_MS, RecordTimes};
 use crate::snapshot::Snapshot;
 
 /// Retention or compaction may remove a record, so its leader is asked again after this time.
@@ -32,6 +32,21 @@ struct Entry {
     /// The end of the partition when its leader was asked.
     end: Offset,
     asked_at: Instant,
+}
+
+impl Entry {
+    /// Whether its leader must be asked.
+    fn is_due(&self, now: Instant, wall: Timestamp) -> bool {
+        let Some(age_ms) = self.record.age_ms(wall) else {
+            return true;
+        };
+
+        // The answer for a young record may have been an estimate.
+        let since_answer = now.since(self.asked_at);
+        let past_estimates = age_ms.checked_sub(ESTIMATE_AGE_MAX_MS);
+        let has_aged = past_estimates.is_some_and(|ms| Duration::from_millis(ms) < since_answer);
+        has_aged || since_answer > REMEMBERED_FOR
+    }
 }
 
 impl Known {
@@ -70,6 +85,7 @@ impl UnreadRecords {
         places.dedup();
         let earlier = self.known.with_now(|known| known.clone());
         let now = source.runtime.clock.now();
+        let wall = source.runtime.clock.wall();
 
         // A leader may not have the time for all. It answers first for the groups that stand still,
         // and of those for the ones that have waited longest.
@@ -87,7 +103,7 @@ impl UnreadRecords {
                 entry = new;
             }
 
-            if entry.record == NextRecord::Unknown || now.since(entry.asked_at) > REMEMBERED_FOR {
+            if entry.is_due(now, wall) {
                 entry.end = end;
                 to_ask.insert((entry.asked_at, entries.len()));
             }

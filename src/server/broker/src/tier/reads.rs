@@ -333,11 +333,16 @@ impl TieredLog {
         from: Offset,
         below: Offset,
     ) -> Result<Option<Timestamp>, ErrorCode> {
+        // Consumers come first.
+        if self.reads.quota_delay().await > Duration::ZERO {
+            return Err(ErrorCode::ThrottlingQuotaExceeded);
+        }
+
         let off_lane = &self.reads.off_lane;
         let remote = self.remote();
         let mut position = from;
         loop {
-            let one_batch = remote.read(position, below, 1).await;
+            let one_batch = remote.peek(position, below).await;
             let one_batch = one_batch.map_err(|error| self.failed(&error))?;
             let (Some(piece), Some(next)) = (one_batch.pieces.first(), one_batch.next_offset)
             else {

@@ -330,7 +330,9 @@ impl NamedLog {
         entry: &Entry,
         is_unsynced: bool,
     ) -> io::Result<()> {
-        if self.precedes_all_segments(entry) {
+        // Kafka's retention leaves no trace in the checkpoint, but Kafka cannot pass the guard.
+        let may_have_run_kafka = !self.files.contains(marker::GUARD);
+        if self.has_deleted(entry) || (may_have_run_kafka && self.precedes_all_segments(entry)) {
             return Ok(());
         }
 

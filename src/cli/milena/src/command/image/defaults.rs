@@ -115,6 +115,7 @@ pub fn is_example_of_kafka_3(settings: &Settings) -> bool {
         "controller.quorum.bootstrap.servers",
     ];
     settings.file.path.ends_with("kraft/server.properties")
+        && settings.file.values.is_empty()
         && !own.iter().any(|key| settings.has(key))
 }
 

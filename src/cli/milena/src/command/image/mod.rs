@@ -111,7 +111,10 @@ fn storage(arguments: &[String]) -> Result<Command, Refusal> {
         let (mut settings, _) = prepare(file)?;
         if arguments.iter().any(|word| word == "--standalone") {
             defaults::add_example_controller(&mut settings);
-        } else if formats_without_voters(arguments) && defaults::is_example_of_kafka_3(&settings) {
+        } else if formats_without_voters(arguments)
+            && defaults::is_example_of_kafka_3(&settings)
+            && properties::are_all_untouched()
+        {
             defaults::add_example_controller(&mut settings);
             command.arg("--standalone");
         }

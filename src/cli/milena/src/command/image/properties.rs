@@ -61,6 +61,11 @@ pub fn load(named: Option<&str>) -> Result<Settings, Refusal> {
     Ok(settings)
 }
 
+/// Whether the user has neither mounted a file nor tried to edit one of the image.
+pub fn are_all_untouched() -> bool {
+    load(None).is_ok_and(|settings| settings.file.values.is_empty())
+}
+
 fn find(bitnami: &str, warnings: &mut Vec<Warning>) -> Result<String, Refusal> {
     let mut found = Vec::new();
     for directory in [

@@ -1,30 +1,30 @@
 //! `milena topic list`.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use futures_util::future::join_all;
-use milena_client::{Client, Cluster, TopicName};
+use milena_client::{Client, Cluster, TopicInfo, TopicName};
 use milena_terminal::{Problem, output};
 use serde_json::Value;
 
 use super::summary;
 use crate::command::cluster::sizes::size;
 
-/// A broker that is down must not hold up the list for longer.
-const SIZES_TIMEOUT: Duration = Duration::from_secs(2);
-
-pub(super) async fn run(client: &Client, json: bool) -> Result<(), Problem> {
+pub(super) async fn run(client: &Client, with_sizes: bool, json: bool) -> Result<(), Problem> {
     let listed = client.list_topics().await;
     let cluster = listed.map_err(|error| error.to_string())?;
-    let sizes = sizes(client, &cluster).await;
-    let bytes_of = |name| Some(sizes.as_ref()?.get(name).copied().unwrap_or(0));
+    let mut sizes = None;
+    if with_sizes {
+        sizes = Some(Sizes::ask(client, &cluster).await?);
+    }
 
     if json {
         let mut topics = Vec::new();
         for (name, topic) in &cluster.topics {
             let mut value = summary(name, topic);
-            value["bytes"] = bytes_of(name).into();
+            if let Some(sizes) = &sizes {
+                value["bytes"] = sizes.of(name, topic).into();
+            }
             topics.push(value);
         }
         output::line(Value::Array(topics));
@@ -36,32 +36,47 @@ pub(super) async fn run(client: &Client, json: bool) -> Result<(), Problem> {
 
     let mut rows = Vec::new();
     for (name, topic) in topics {
-        rows.push(vec![
+        let mut row = vec![
             name.to_string(),
             topic.partitions.len().to_string(),
             topic.id.to_string(),
-            bytes_of(name).map_or("-".to_owned(), size),
-        ]);
+        ];
+        if let Some(sizes) = &sizes {
+            row.push(sizes.of(name, topic).map_or("-".to_owned(), size));
+        }
+        rows.push(row);
     }
-    output::table(&["TOPIC", "PARTITIONS", "ID", "SIZE"], &rows);
+
+    let mut heading = vec!["TOPIC", "PARTITIONS", "ID"];
+    heading.extend(with_sizes.then_some("SIZE"));
+    output::table(&heading, &rows);
     Ok(())
 }
 
-/// The bytes of all replicas of each topic. `None` unless every broker tells its part, which needs the
-/// permission Describe on the cluster.
-async fn sizes(client: &Client, cluster: &Cluster) -> Option<BTreeMap<TopicName, u64>> {
-    let brokers = cluster.brokers.keys();
-    let answers = join_all(brokers.map(|broker| client.log_dirs(*broker, None)));
-    let answers = client.runtime().timeout(SIZES_TIMEOUT, answers).await;
+/// The bytes of each replica that a broker has reported, by topic.
+struct Sizes(BTreeMap<TopicName, Vec<u64>>);
 
-    let mut sizes = BTreeMap::new();
-    for directories in answers.ok()? {
-        for directory in directories.ok()? {
-            for (partition, bytes) in directory.replicas {
-                let sum: &mut u64 = sizes.entry(partition.topic).or_default();
-                *sum = sum.saturating_add(bytes);
+impl Sizes {
+    async fn ask(client: &Client, cluster: &Cluster) -> Result<Sizes, Problem> {
+        let brokers = cluster.brokers.keys();
+        let answers = join_all(brokers.map(|broker| client.log_dirs(*broker, None))).await;
+
+        let mut sizes = BTreeMap::<_, Vec<u64>>::new();
+        for directories in answers {
+            for directory in directories.map_err(|error| error.to_string())? {
+                for (partition, bytes) in directory.replicas {
+                    sizes.entry(partition.topic).or_default().push(bytes);
+                }
             }
         }
+        Ok(Sizes(sizes))
     }
-    Some(sizes)
+
+    /// The bytes of all replicas. `None` if one is on a broker or a disk that is down.
+    fn of(&self, name: &TopicName, topic: &TopicInfo) -> Option<u64> {
+        let partitions = topic.partitions.values();
+        let replicas: usize = partitions.map(|partition| partition.replicas.len()).sum();
+        let reported = self.0.get(name).filter(|sizes| sizes.len() >= replicas)?;
+        Some(reported.iter().copied().fold(0, u64::saturating_add))
+    }
 }

@@ -110,6 +110,9 @@ enum Action {
     },
     /// List all topics
     List {
+        /// Also ask each broker for the bytes of its replicas
+        #[arg(long)]
+        sizes: bool,
         /// Print JSON
         #[arg(long)]
         json: bool,
@@ -237,9 +240,11 @@ pub async fn run(host: &Host, topic: Topic) -> Result<(), Problem> {
             let client = bootstrap.client(runtime).await?;
             settings::show(&client, Configured::Topic(&name), all, json).await
         }
-        Action::List { json, bootstrap } => {
-            list::run(&bootstrap.client(runtime).await?, json).await
-        }
+        Action::List {
+            sizes,
+            json,
+            bootstrap,
+        } => list::run(&bootstrap.client(runtime).await?, sizes, json).await,
         Action::Describe {
             names,
             json,

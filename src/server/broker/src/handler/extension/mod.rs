@@ -16,6 +16,7 @@ use milena_mirror_rules::backup::BackupRequest;
 use milena_rpc::{Call, Reply, Request};
 use milena_security::acl::Access;
 use milena_wire::messages::describe_configs_request::DescribeConfigsRequest;
+use milena_wire::messages::list_offsets_request::ListOffsetsRequest;
 use milena_wire::messages::produce_request::ProduceRequest;
 use milena_wire::record_times::{self, Position};
 use milena_wire::{ApiKey, DecodeError};
@@ -31,6 +32,8 @@ pub(crate) enum Decoded {
     Private(Box<Extension>),
     /// An ordinary Produce, which is too frequent to be decoded twice.
     Produce(ProduceRequest),
+    /// An ordinary ListOffsets, which can be too large for that.
+    ListOffsets(Box<ListOffsetsRequest>),
     /// Any other request of Kafka.
     Ordinary,
 }
@@ -65,7 +68,11 @@ pub(crate) fn decode(request: &Request) -> Result<Decoded, DecodeError> {
         }
         ApiKey::DescribeConfigs => in_describe_configs(request.decode()?),
         ApiKey::ListOffsets => {
-            record_times::positions(&request.decode()?).map(Extension::RecordTimes)
+            let body = request.decode()?;
+            let Some(positions) = record_times::positions(&body) else {
+                return Ok(Decoded::ListOffsets(Box::new(body)));
+            };
+            Some(Extension::RecordTimes(positions))
         }
         _ => CopiedOffsets::decode(request)?.map(Extension::CopiedOffsets),
     };

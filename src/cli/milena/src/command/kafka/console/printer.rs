@@ -71,8 +71,8 @@ pub struct FormatOptions {
     /// One of Kafka's classes, such as org.apache.kafka.tools.consumer.OffsetsMessageFormatter
     #[arg(long, value_name = "CLASS")]
     formatter: Option<String>,
-    /// print.timestamp, print.partition, print.offset, print.delivery, print.headers, print.key,
-    /// print.value, key.separator, headers.separator, line.separator or null.literal
+    /// print.timestamp, print.partition, print.offset, print.headers, print.key, print.value,
+    /// key.separator, headers.separator, line.separator or null.literal; in a share group, print.delivery
     #[arg(long, visible_alias = "property", value_name = "KEY=VALUE")]
     formatter_property: Vec<String>,
     /// A file with such properties
