@@ -65,7 +65,7 @@ pub fn explain<'a>(
     subject: &'a Subject,
     older_than: Duration,
 ) -> BoxFuture<'a, Result<Explanation, Error>> {
-    explain_with(Observer::new(client), subject, older_than)
+    explain_with(Observer::new(client), subject, older_than, Reader::Command)
 }
 
 /// Like [`explain`], without what `viewer` may not see. The caller has checked that the viewer may
@@ -76,18 +76,32 @@ pub fn explain_to<'a>(
     subject: &'a Subject,
     older_than: Duration,
 ) -> BoxFuture<'a, Result<Explanation, Error>> {
-    explain_with(Observer::for_viewer(client, viewer), subject, older_than)
+    explain_with(
+        Observer::for_viewer(client, viewer),
+        subject,
+        older_than,
+        Reader::Page,
+    )
+}
+
+/// Where an explanation is shown.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reader {
+    Command,
+    /// A page of the console, which shows a newer lag of a group beside it.
+    Page,
 }
 
 fn explain_with(
     observer: Observer,
     subject: &Subject,
     older_than: Duration,
+    reader: Reader,
 ) -> BoxFuture<'_, Result<Explanation, Error>> {
     Box::pin(async move {
         let explained = match subject {
             Subject::Topic(name) => topic(&observer, name, older_than).await,
-            Subject::Group(id) => group(&observer, id, older_than).await,
+            Subject::Group(id) => group(&observer, id, older_than, reader).await,
             Subject::Transaction(id) => transaction(&observer, id, older_than).await,
             Subject::Broker(id) => broker(&observer, *id).await,
         };
@@ -156,7 +170,12 @@ async fn topic(observer: &Observer, name: &str, older_than: Duration) -> Result<
     })
 }
 
-async fn group(observer: &Observer, id: &str, older_than: Duration) -> Result<Explained, Error> {
+async fn group(
+    observer: &Observer,
+    id: &str,
+    older_than: Duration,
+    reader: Reader,
+) -> Result<Explained, Error> {
     let (facts, blockers) = observe::group::facts(observer, id, older_than).await?;
 
     let mut findings = rules::group::findings(&facts, observer.now(), older_than);
@@ -166,7 +185,7 @@ async fn group(observer: &Observer, id: &str, older_than: Duration) -> Result<Ex
     }
 
     Ok(Explained {
-        summary: rules::group::summary(&facts),
+        summary: rules::group::summary(&facts, reader == Reader::Command),
         findings,
         history: facts.history,
     })

@@ -20,8 +20,8 @@ use crate::snapshot::Snapshot;
 use crate::tier::reads::RemoteReads;
 use crate::work_budget::WorkBudget;
 
-/// How long the reads for one question may take. The broker that asks waits for a second.
-const READING_TIME: Duration = Duration::from_millis(500);
+/// The longest time that the reads for one question may take.
+pub(crate) const READING_MAX: Duration = Duration::from_millis(500);
 /// By how much an answer from memory may be too early.
 const PRECISION_MS: i64 = 1_000;
 /// An older estimate is checked by a read. Only markers may follow the offset, and then a reader that
@@ -67,13 +67,14 @@ impl RecordTimes {
         }
     }
 
-    /// The next record at each of `positions`. If time runs out, the later ones stay unknown. Describe
+    /// The next record at each of `positions`. After the time for `reading`, the rest stays unknown. Describe
     /// on the topic is enough, because searches by time tell the same.
     pub(crate) async fn find(
         &self,
         snapshot: &Snapshot,
         access: &Access,
         positions: &[Position],
+        reading: Duration,
     ) -> Vec<NextRecord> {
         let mut records = vec![NextRecord::Unknown; positions.len()];
         let mut unread: BTreeMap<Source, Vec<Unread>> = BTreeMap::new();
@@ -116,11 +117,11 @@ impl RecordTimes {
             return records;
         }
 
-        let deadline = self.runtime.clock.now().after(READING_TIME);
+        let deadline = self.runtime.clock.now().after(reading.min(READING_MAX));
         let (sender, mut answers) = mpsc::unbounded_channel();
         for (source, all) in unread {
-            let reading = self.clone().read_all(source, all, deadline, sender.clone());
-            self.runtime.spawn(Lane::Data, "record-times", reading);
+            let reads = self.clone().read_all(source, all, deadline, sender.clone());
+            self.runtime.spawn(Lane::Data, "record-times", reads);
         }
         drop(sender);
 

@@ -70,14 +70,16 @@ pub(crate) struct StreamsTopics {
     pub(crate) sizes: BTreeMap<String, usize>,
 }
 
-pub(crate) fn summary(facts: &GroupFacts) -> String {
+pub(crate) fn summary(facts: &GroupFacts, names_lag: bool) -> String {
     let mut state = format!(
-        "group {} is {}, with {} and a lag of {}",
+        "group {} is {}, with {}",
         quoted(&facts.id),
         facts.group.state,
         count(facts.group.members.len(), "member"),
-        count(facts.lag, "record"),
     );
+    if names_lag {
+        state += &format!(" and a lag of {}", count(facts.lag, "record"));
+    }
     if facts.is_new {
         state += "; it has no committed offset, so its consumers begin at the end of their topics, \
                   unless they set auto.offset.reset=earliest";

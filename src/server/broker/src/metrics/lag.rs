@@ -55,7 +55,7 @@ const UNKNOWN_LAGS: Metric = Metric::gauge(
 pub(super) struct LagSource<'a> {
     pub(super) runtime: &'a Runtime,
     pub(super) node_id: NodeId,
-    pub(super) snapshot: &'a Snapshot,
+    pub(super) snapshot: &'a Arc<Snapshot>,
     pub(super) connections: &'a Arc<BrokerConnections>,
     pub(super) persister: &'a Persister,
     pub(super) turns: &'a Turns,
@@ -172,7 +172,10 @@ impl LagSource<'_> {
 
     async fn report_seconds(&self, report: &mut Report, readings: &[Reading<'_>]) {
         let places = readings.iter().filter_map(|reading| reading.unread);
-        let known = self.unread_records.at(self, places.collect()).await;
+        let known = self
+            .unread_records
+            .at(self, places.collect(), report.max_series())
+            .await;
         let now = self.runtime.clock.wall();
 
         let mut oldest = Top::new(report);

@@ -1,11 +1,14 @@
 //! The oldest unread record of each group in each partition. Its timestamp stays the same while the
-//! group does not move, so it is remembered, and a scrape asks the leaders only for new positions.
+//! group does not move, so it is remembered. A scrape waits only for the places to which groups have moved,
+//! and only for as long as memory and the page cache take. Slower reads happen between two scrapes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_runtime::{Runtime, Shared};
+use milena_runtime::sync::Mutex;
+use milena_runtime::{BoxFuture, Runtime, Shared};
 use milena_security::acl::Access;
 use milena_types::{Instant, NodeId, Offset, PartitionIndex, Timestamp, TopicId};
 use milena_wire::Str;
@@ -13,11 +16,15 @@ use milena_wire::record_times::{self, NextRecord, Position};
 
 use super::lag::LagSource;
 use super::questions::{Questions, Target};
-use crate::record_times::{ESTIMATE_AGE_MAX_MS, RecordTimes};
+use crate::coordinators::broker_connections::BrokerConnections;
+use crate::record_times::{ESTIMATE_AGE_MAX_MS, READING_MAX, RecordTimes};
 use crate::snapshot::Snapshot;
 
 /// Retention or compaction may remove a record, so its leader is asked again after this time.
 const REMEMBERED_FOR: Duration = Duration::from_secs(300);
+
+/// How long a leader may read while a scrape waits.
+const QUICK_READING: Duration = Duration::from_millis(10);
 
 /// Where a group goes on in a partition.
 pub(super) type Place = (TopicId, PartitionIndex, Offset);
@@ -56,8 +63,12 @@ impl Known {
     }
 
     fn get(&self, place: Place) -> Option<&Entry> {
-        let index = self.0.binary_search_by_key(&place, |entry| entry.place);
-        index.ok().map(|index| &self.0[index])
+        self.index_of(place).map(|index| &self.0[index])
+    }
+
+    fn index_of(&self, place: Place) -> Option<usize> {
+        let found = self.0.binary_search_by_key(&place, |entry| entry.place);
+        found.ok()
     }
 }
 
@@ -65,6 +76,10 @@ impl Known {
 pub(crate) struct UnreadRecords {
     own_logs: RecordTimes,
     known: Shared<Arc<Known>>,
+    /// The answers that have come since the last scrape.
+    late_answers: Shared<BTreeMap<Place, Entry>>,
+    /// Locked while leaders read between scrapes.
+    slow_reading: Arc<Mutex<()>>,
 }
 
 impl UnreadRecords {
@@ -72,6 +87,8 @@ impl UnreadRecords {
         UnreadRecords {
             own_logs,
             known: runtime.shared(Arc::new(Known(Vec::new()))),
+            late_answers: runtime.shared(BTreeMap::new()),
+            slow_reading: Arc::default(),
         }
     }
 
@@ -80,86 +97,142 @@ impl UnreadRecords {
         &self,
         source: &LagSource<'_>,
         mut places: Vec<(Place, Offset)>,
+        series_max: usize,
     ) -> Arc<Known> {
         places.sort_unstable();
         places.dedup();
         let earlier = self.known.with_now(|known| known.clone());
+        let late_answers = self.late_answers.with_now(std::mem::take);
         let now = source.runtime.clock.now();
         let wall = source.runtime.clock.wall();
 
-        // A leader may not have the time for all. It answers first for the groups that stand still,
-        // and of those for the ones that have waited longest.
-        let mut entries = Vec::with_capacity(places.len());
-        let mut to_ask = BTreeSet::new();
+        let mut known = Known(Vec::with_capacity(places.len()));
+        let mut moved = Vec::new();
+        let mut standing = Vec::new();
         for (place, end) in places {
+            let remembered = late_answers.get(&place).or_else(|| earlier.get(place));
+            let valid =
+                remembered.filter(|entry| entry.record != NextRecord::Nothing || entry.end == end);
+
             let new = Entry {
                 place,
                 record: NextRecord::Unknown,
                 end,
                 asked_at: now,
             };
-            let mut entry = earlier.get(place).copied().unwrap_or(new);
-            if entry.record == NextRecord::Nothing && entry.end != end {
-                entry = new;
+            let entry = valid.map_or(new, |entry| Entry { end, ..*entry });
+            if valid.is_none() {
+                moved.push(entry);
+            } else if entry.is_due(now, wall) {
+                standing.push(entry);
             }
-
-            if entry.is_due(now, wall) {
-                entry.end = end;
-                to_ask.insert((entry.asked_at, entries.len()));
-            }
-            entries.push(entry);
+            known.0.push(entry);
         }
 
-        let to_ask = to_ask.into_iter().map(|(_, index)| index);
-        for (index, record) in self.ask_leaders(source, &entries, to_ask).await {
-            if record != NextRecord::Unknown {
-                entries[index].record = record;
-                entries[index].asked_at = now;
-            }
+        // The report has no room for the others. They get their turn once they stand still.
+        moved.sort_by_key(|entry| Reverse(entry.end.get().saturating_sub(entry.place.2.get())));
+        moved.truncate(series_max);
+        let questions = Questions::new(source.runtime);
+        for (leader, question) in self.questions(source, moved, QUICK_READING) {
+            let question = async move { Some(question.await) };
+            questions.ask(source.turns, Target::Broker(leader), Box::pin(question));
+        }
+        for answer in questions.answers().await.into_iter().flatten() {
+            let index = known.index_of(answer.place).expect("it was asked for");
+            known.0[index] = answer;
         }
 
-        let known = Arc::new(Known(entries));
+        self.ask_for_next_scrape(source, standing);
+        let known = Arc::new(known);
         self.known.with_now(|last| *last = known.clone());
         known
     }
 
-    /// The answers that come in time, each with its index among the `entries`.
-    async fn ask_leaders(
+    fn ask_for_next_scrape(&self, source: &LagSource<'_>, mut entries: Vec<Entry>) {
+        let Ok(turn) = self.slow_reading.clone().try_lock_owned() else {
+            return;
+        };
+        let turn = Arc::new(turn);
+
+        // A leader may not have the time for all.
+        entries.sort_by_key(|entry| entry.asked_at);
+        let questions = Questions::<()>::new(source.runtime);
+        for (leader, question) in self.questions(source, entries, READING_MAX) {
+            let late_answers = self.late_answers.clone();
+            let turn = turn.clone();
+            let question = async move {
+                let answers = question.await.into_iter().map(|entry| (entry.place, entry));
+                late_answers.with_now(|all| all.extend(answers));
+                drop(turn);
+                None
+            };
+            questions.ask(source.turns, Target::Broker(leader), Box::pin(question));
+        }
+    }
+
+    /// For each leader, the question about its `entries`. It gives those that have got an answer.
+    fn questions(
         &self,
         source: &LagSource<'_>,
-        entries: &[Entry],
-        to_ask: impl Iterator<Item = usize>,
-    ) -> Vec<(usize, NextRecord)> {
-        let mut by_leader: BTreeMap<NodeId, (Vec<usize>, Vec<Position>)> = BTreeMap::new();
-        for index in to_ask {
-            if let Some((leader, position)) = locate(source.snapshot, entries[index].place) {
-                let (indexes, positions) = by_leader.entry(leader).or_default();
-                indexes.push(index);
+        entries: Vec<Entry>,
+        reading: Duration,
+    ) -> Vec<(NodeId, BoxFuture<'static, Vec<Entry>>)> {
+        let mut by_leader: BTreeMap<NodeId, (Vec<Entry>, Vec<Position>)> = BTreeMap::new();
+        for entry in entries {
+            if let Some((leader, position)) = locate(source.snapshot, entry.place) {
+                let (entries, positions) = by_leader.entry(leader).or_default();
+                entries.push(entry);
                 positions.push(position);
             }
         }
 
-        let own = by_leader.remove(&source.node_id);
-        let questions = Questions::new(source.runtime);
-        for (leader, (indexes, positions)) in by_leader {
+        let asked_at = source.runtime.clock.now();
+        let mut questions: Vec<(NodeId, BoxFuture<'static, _>)> = Vec::new();
+        for (leader, (entries, positions)) in by_leader {
+            let own_logs = (leader == source.node_id).then(|| self.own_logs.clone());
+            let snapshot = source.snapshot.clone();
             let connections = source.connections.clone();
-            let question = async move {
-                let request = record_times::request(&positions);
-                let response = connections.call(leader, &request).await.ok()?;
-                Some(indexes.into_iter().zip(record_times::records(&response)?))
-            };
-            questions.ask(source.turns, Target::Broker(leader), Box::pin(question));
-        }
 
-        let mut answers = Vec::new();
-        if let Some((indexes, positions)) = own {
-            let open = Access::OPEN;
-            let records = self.own_logs.find(source.snapshot, &open, &positions).await;
-            answers.extend(indexes.into_iter().zip(records));
+            let question = async move {
+                let records = match own_logs {
+                    Some(logs) => {
+                        logs.find(&snapshot, &Access::OPEN, &positions, reading)
+                            .await
+                    }
+                    None => ask_leader(&connections, leader, &positions, reading).await,
+                };
+
+                let mut answered = Vec::new();
+                for (entry, record) in entries.into_iter().zip(records) {
+                    if record != NextRecord::Unknown {
+                        answered.push(Entry {
+                            record,
+                            asked_at,
+                            ..entry
+                        });
+                    }
+                }
+                answered
+            };
+            questions.push((leader, Box::pin(question)));
         }
-        answers.extend(questions.answers().await.into_iter().flatten());
-        answers
+        questions
     }
+}
+
+/// No records if `leader` does not answer.
+async fn ask_leader(
+    connections: &BrokerConnections,
+    leader: NodeId,
+    positions: &[Position],
+    reading: Duration,
+) -> Vec<NextRecord> {
+    let mut request = record_times::request(positions);
+    request.timeout_ms = i32::try_from(reading.as_millis()).unwrap_or(i32::MAX);
+
+    let response = connections.call(leader, &request).await.ok();
+    let records = response.as_ref().and_then(record_times::records);
+    records.unwrap_or_default()
 }
 
 /// The leader of `place`, and how a request names the place.

@@ -9,6 +9,7 @@ mod questions;
 mod restore;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use milena_history::Question;
 use milena_mirror_rules::BrokerReport;
@@ -26,6 +27,7 @@ use super::list_offsets;
 use super::produce::check_size;
 use crate::broker::Broker;
 use crate::listings::Listing;
+use crate::record_times::READING_MAX;
 
 /// What a request turns out to be.
 pub(crate) enum Decoded {
@@ -52,8 +54,9 @@ pub(crate) enum Extension {
     Backup(BackupRequest),
     /// A restore appends batches at their own offsets.
     Restore(ProduceRequest),
-    /// A client or another broker asks how old the records are that groups read next.
-    RecordTimes(Vec<Position>),
+    /// A client or another broker asks how old the records are that groups read next, and says for how
+    /// long this one may read.
+    RecordTimes(Vec<Position>, Duration),
 }
 
 /// Looks into the requests that can carry a private one.
@@ -68,11 +71,15 @@ pub(crate) fn decode(request: &Request) -> Result<Decoded, DecodeError> {
         }
         ApiKey::DescribeConfigs => in_describe_configs(request.decode()?),
         ApiKey::ListOffsets => {
-            let body = request.decode()?;
+            let body: ListOffsetsRequest = request.decode()?;
             let Some(positions) = record_times::positions(&body) else {
                 return Ok(Decoded::ListOffsets(Box::new(body)));
             };
-            Some(Extension::RecordTimes(positions))
+            let reading = match u64::try_from(body.timeout_ms) {
+                Ok(millis @ 1..) => Duration::from_millis(millis),
+                _ => READING_MAX,
+            };
+            Some(Extension::RecordTimes(positions, reading))
         }
         _ => CopiedOffsets::decode(request)?.map(Extension::CopiedOffsets),
     };
@@ -122,7 +129,7 @@ pub(crate) async fn handle(
         Extension::Restore(produce) => {
             Reply::of(&request, &restore::handle(broker, access, &produce).await).ready()
         }
-        Extension::RecordTimes(positions) => {
+        Extension::RecordTimes(positions, reading) => {
             // Other brokers may fetch all records anyway.
             let open = Access::OPEN;
             let is_broker = list_offsets::is_from_broker(&request, access);
@@ -131,7 +138,7 @@ pub(crate) async fn handle(
             let snapshot = broker.snapshot().await;
             let records = broker
                 .record_times
-                .find(&snapshot, access, &positions)
+                .find(&snapshot, access, &positions, reading)
                 .await;
             Reply::of(&request, &record_times::response(&records)).ready()
         }
