@@ -107,7 +107,6 @@ def test_records_that_were_compacted_or_deleted_do_not_count(lab: Lab) -> None:
     shop.expect({("billing", 0): 7})
 
     shop.milena("topic", "delete-records", "orders", "--before", "4")
-    shop.commit("billing", 1)
     shop.expect({("billing", 0): 5})
 
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 use milena_runtime::sync::{Mutex, mpsc};
 use milena_runtime::{Lane, OffLane, Runtime, Shared, select};
 use milena_security::acl::{Access, Operation};
-use milena_types::{DirectoryId, ErrorCode, Instant, LeaderEpoch, Offset};
+use milena_types::{DirectoryId, ErrorCode, Instant, LeaderEpoch, Offset, TopicIdPartition};
 use milena_wire::record_times::{NextRecord, Position};
 
 use crate::partition::Partition;
@@ -26,7 +26,11 @@ pub(crate) const READING_MAX: Duration = Duration::from_millis(500);
 const PRECISION_MS: i64 = 1_000;
 /// An older estimate is checked by a read. Only markers may follow the offset, and then a reader that
 /// has all records would seem to fall ever further behind.
-pub(crate) const ESTIMATE_AGE_MAX_MS: u64 = 60_000;
+const ESTIMATE_AGE_MAX_MS: u64 = 60_000;
+/// Compaction may remove a record, so it is read again after this time.
+const REMEMBERED_FOR: Duration = Duration::from_secs(300);
+/// The most results of reads that are remembered.
+const REMEMBERED_MAX: usize = 100_000;
 
 /// Answers for the partitions that this broker leads.
 #[derive(Clone)]
@@ -35,6 +39,16 @@ pub(crate) struct RecordTimes {
     off_lane: OffLane,
     remote_reads: RemoteReads,
     turns: Shared<BTreeMap<Source, Arc<Mutex<()>>>>,
+    /// The results of reads, by the offset at which they began. A deletion moves that offset.
+    results: Shared<BTreeMap<(TopicIdPartition, Offset), ReadResult>>,
+}
+
+#[derive(Clone, Copy)]
+struct ReadResult {
+    record: NextRecord,
+    /// The high watermark, up to which the read has looked.
+    below: Offset,
+    read_at: Instant,
 }
 
 /// Where a record is read.
@@ -64,6 +78,7 @@ impl RecordTimes {
             off_lane: off_lane.clone(),
             remote_reads: remote_reads.clone(),
             turns: runtime.shared(BTreeMap::new()),
+            results: runtime.shared(BTreeMap::new()),
         }
     }
 
@@ -95,9 +110,10 @@ impl RecordTimes {
                     .is_some_and(|age| age < ESTIMATE_AGE_MAX_MS)
             });
 
-            if from >= readable.high_watermark.offset() {
+            let below = readable.high_watermark.offset();
+            if from >= below {
                 records[number] = NextRecord::Nothing;
-            } else if let Some(record) = recent {
+            } else if let Some(record) = recent.or_else(|| self.recall(partition.id, from, below)) {
                 records[number] = record;
             } else {
                 let source = if from < readable.view.local_start() {
@@ -160,10 +176,37 @@ impl RecordTimes {
                 tracing::debug!(partition = %unread.partition.name, ?code, "no time of a record");
                 NextRecord::Unknown
             });
+            self.remember(&unread, record);
             if answers.send((unread.number, record)).is_err() {
                 return;
             }
         }
+    }
+
+    fn recall(&self, id: TopicIdPartition, from: Offset, below: Offset) -> Option<NextRecord> {
+        let result = self.results.with_now(|all| all.get(&(id, from)).copied())?;
+        let is_recent = self.runtime.clock.now().since(result.read_at) < REMEMBERED_FOR;
+        let may_have_new_record = result.record == NextRecord::Nothing && result.below != below;
+        (is_recent && !may_have_new_record).then_some(result.record)
+    }
+
+    fn remember(&self, unread: &Unread, record: NextRecord) {
+        if record == NextRecord::Unknown {
+            return;
+        }
+
+        let result = ReadResult {
+            record,
+            below: unread.readable.high_watermark.offset(),
+            read_at: self.runtime.clock.now(),
+        };
+        self.results.with_now(|all| {
+            // Groups that move leave results behind. Those that are still needed are read again.
+            if all.len() >= REMEMBERED_MAX {
+                all.clear();
+            }
+            all.insert((unread.partition.id, unread.from), result);
+        });
     }
 
     async fn read(&self, unread: &Unread) -> Result<NextRecord, ErrorCode> {

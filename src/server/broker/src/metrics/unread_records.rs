@@ -10,18 +10,18 @@ use std::time::Duration;
 use milena_runtime::sync::Mutex;
 use milena_runtime::{BoxFuture, Runtime, Shared};
 use milena_security::acl::Access;
-use milena_types::{Instant, NodeId, Offset, PartitionIndex, Timestamp, TopicId};
+use milena_types::{Instant, NodeId, Offset, PartitionIndex, TopicId};
 use milena_wire::Str;
 use milena_wire::record_times::{self, NextRecord, Position};
 
 use super::lag::LagSource;
 use super::questions::{Questions, Target};
 use crate::coordinators::broker_connections::BrokerConnections;
-use crate::record_times::{ESTIMATE_AGE_MAX_MS, READING_MAX, RecordTimes};
+use crate::record_times::{READING_MAX, RecordTimes};
 use crate::snapshot::Snapshot;
 
-/// Retention or compaction may remove a record, so its leader is asked again after this time.
-const REMEMBERED_FOR: Duration = Duration::from_secs(300);
+/// A record may be deleted, so its leader is asked again after this time. That costs it no read.
+const REMEMBERED_FOR: Duration = Duration::from_secs(30);
 
 /// How long a leader may read while a scrape waits.
 const QUICK_READING: Duration = Duration::from_millis(10);
@@ -39,21 +39,6 @@ struct Entry {
     /// The end of the partition when its leader was asked.
     end: Offset,
     asked_at: Instant,
-}
-
-impl Entry {
-    /// Whether its leader must be asked.
-    fn is_due(&self, now: Instant, wall: Timestamp) -> bool {
-        let Some(age_ms) = self.record.age_ms(wall) else {
-            return true;
-        };
-
-        // The answer for a young record may have been an estimate.
-        let since_answer = now.since(self.asked_at);
-        let past_estimates = age_ms.checked_sub(ESTIMATE_AGE_MAX_MS);
-        let has_aged = past_estimates.is_some_and(|ms| Duration::from_millis(ms) < since_answer);
-        has_aged || since_answer > REMEMBERED_FOR
-    }
 }
 
 impl Known {
@@ -104,7 +89,6 @@ impl UnreadRecords {
         let earlier = self.known.with_now(|known| known.clone());
         let late_answers = self.late_answers.with_now(std::mem::take);
         let now = source.runtime.clock.now();
-        let wall = source.runtime.clock.wall();
 
         let mut known = Known(Vec::with_capacity(places.len()));
         let mut moved = Vec::new();
@@ -123,7 +107,9 @@ impl UnreadRecords {
             let entry = valid.map_or(new, |entry| Entry { end, ..*entry });
             if valid.is_none() {
                 moved.push(entry);
-            } else if entry.is_due(now, wall) {
+            } else if entry.record == NextRecord::Unknown
+                || now.since(entry.asked_at) > REMEMBERED_FOR
+            {
                 standing.push(entry);
             }
             known.0.push(entry);

@@ -15,7 +15,7 @@ pub(super) async fn run(client: &Client, with_sizes: bool, json: bool) -> Result
     let cluster = listed.map_err(|error| error.to_string())?;
     let mut sizes = None;
     if with_sizes {
-        sizes = Some(Sizes::ask(client, &cluster).await?);
+        sizes = Some(Sizes::ask(client, &cluster).await);
     }
 
     if json {
@@ -57,19 +57,23 @@ pub(super) async fn run(client: &Client, with_sizes: bool, json: bool) -> Result
 struct Sizes(BTreeMap<TopicName, Vec<u64>>);
 
 impl Sizes {
-    async fn ask(client: &Client, cluster: &Cluster) -> Result<Sizes, Problem> {
+    async fn ask(client: &Client, cluster: &Cluster) -> Sizes {
         let brokers = cluster.brokers.keys();
         let answers = join_all(brokers.map(|broker| client.log_dirs(*broker, None))).await;
 
         let mut sizes = BTreeMap::<_, Vec<u64>>::new();
-        for directories in answers {
-            for directory in directories.map_err(|error| error.to_string())? {
+        for (broker, answer) in cluster.brokers.keys().zip(answers) {
+            let directories = answer.unwrap_or_else(|error| {
+                output::problem(format_args!("broker {broker} tells no sizes: {error}"));
+                Vec::new()
+            });
+            for directory in directories {
                 for (partition, bytes) in directory.replicas {
                     sizes.entry(partition.topic).or_default().push(bytes);
                 }
             }
         }
-        Ok(Sizes(sizes))
+        Sizes(sizes)
     }
 
     /// The bytes of all replicas. `None` if one is on a broker or a disk that is down.

@@ -110,7 +110,7 @@ enum Action {
     },
     /// List all topics
     List {
-        /// Also ask each broker for the bytes of its replicas
+        /// Also show the bytes of all replicas together, or - if one is on a broker or disk that is down
         #[arg(long)]
         sizes: bool,
         /// Print JSON
