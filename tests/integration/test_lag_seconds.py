@@ -7,7 +7,6 @@ import struct
 import time
 
 from confluent_kafka import Consumer, Producer, TopicPartition
-
 from harness.cluster import Cluster
 from harness.lab import Lab, Settings, free_port
 from harness.waiting import PATIENCE_SECONDS, until

@@ -163,7 +163,8 @@ impl RecordTimes {
     ) {
         let turn = self
             .turns
-            .with_now(|turns| turns.entry(source).or_default().clone());
+            .with(|turns| turns.entry(source).or_default().clone())
+            .await;
         let _turn = select! {
             turn = turn.lock() => turn,
             () = self.runtime.sleep_until(deadline) => return,

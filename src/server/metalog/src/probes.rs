@@ -59,7 +59,7 @@ impl Probes {
         // An answer counts once. The address may be gone when it is reported the next time.
         let has_answered = self.state_of(voter) == Some(Probe::Answered);
         if has_answered {
-            self.last.with_now(|last| last.remove(&voter.key.id));
+            self.last.with(|last| last.remove(&voter.key.id)).await;
         }
         has_answered
     }
@@ -97,13 +97,14 @@ impl Probes {
                     warn_of_silence(&voter);
                 }
 
-                last.with_now(|last| {
+                last.with(|last| {
                     if let Some((endpoints, probe)) = last.get_mut(&voter.key.id)
                         && *endpoints == voter.endpoints
                     {
                         *probe = result;
                     }
-                });
+                })
+                .await;
                 drop(call);
             });
         ended

@@ -18,7 +18,7 @@ use milena_wire::record_times::NextRecord;
 
 use super::questions::{Questions, Target, Turns};
 use super::top::Top;
-use super::unread_records::{Place, UnreadRecords};
+use super::unread_records::{Leaders, Place, UnreadRecords};
 use crate::coordinators::broker_connections::BrokerConnections;
 use crate::coordinators::end_offsets::{self, ByLeader, Ends, Wanted};
 use crate::coordinators::persister::Persister;
@@ -172,9 +172,16 @@ impl LagSource<'_> {
 
     async fn report_seconds(&self, report: &mut Report, readings: &[Reading<'_>]) {
         let places = readings.iter().filter_map(|reading| reading.unread);
+        let leaders = Leaders {
+            runtime: self.runtime,
+            node_id: self.node_id,
+            snapshot: self.snapshot,
+            connections: self.connections,
+            turns: self.turns,
+        };
         let known = self
             .unread_records
-            .at(self, places.collect(), report.max_series())
+            .at(&leaders, places.collect(), report.max_series())
             .await;
         let now = self.runtime.clock.wall();
 

@@ -14,8 +14,7 @@ use milena_types::{Instant, NodeId, Offset, PartitionIndex, TopicId};
 use milena_wire::Str;
 use milena_wire::record_times::{self, NextRecord, Position};
 
-use super::lag::LagSource;
-use super::questions::{Questions, Target};
+use super::questions::{Questions, Target, Turns};
 use crate::coordinators::broker_connections::BrokerConnections;
 use crate::record_times::{READING_MAX, RecordTimes};
 use crate::snapshot::Snapshot;
@@ -57,6 +56,15 @@ impl Known {
     }
 }
 
+/// How a scrape reaches the leaders of partitions.
+pub(super) struct Leaders<'a> {
+    pub(super) runtime: &'a Runtime,
+    pub(super) node_id: NodeId,
+    pub(super) snapshot: &'a Arc<Snapshot>,
+    pub(super) connections: &'a Arc<BrokerConnections>,
+    pub(super) turns: &'a Turns,
+}
+
 /// The memory of one broker's scrapes.
 pub(crate) struct UnreadRecords {
     own_logs: RecordTimes,
@@ -80,15 +88,15 @@ impl UnreadRecords {
     /// The next record at each of `places`, which come with the end of their partition.
     pub(super) async fn at(
         &self,
-        source: &LagSource<'_>,
+        leaders: &Leaders<'_>,
         mut places: Vec<(Place, Offset)>,
         series_max: usize,
     ) -> Arc<Known> {
         places.sort_unstable();
         places.dedup();
-        let earlier = self.known.with_now(|known| known.clone());
-        let late_answers = self.late_answers.with_now(std::mem::take);
-        let now = source.runtime.clock.now();
+        let earlier = self.known.with(|known| known.clone()).await;
+        let late_answers = self.late_answers.with(std::mem::take).await;
+        let now = leaders.runtime.clock.now();
 
         let mut known = Known(Vec::with_capacity(places.len()));
         let mut moved = Vec::new();
@@ -118,23 +126,23 @@ impl UnreadRecords {
         // The report has no room for the others. They get their turn once they stand still.
         moved.sort_by_key(|entry| Reverse(entry.end.get().saturating_sub(entry.place.2.get())));
         moved.truncate(series_max);
-        let questions = Questions::new(source.runtime);
-        for (leader, question) in self.questions(source, moved, QUICK_READING) {
+        let questions = Questions::new(leaders.runtime);
+        for (leader, question) in self.questions(leaders, moved, QUICK_READING) {
             let question = async move { Some(question.await) };
-            questions.ask(source.turns, Target::Broker(leader), Box::pin(question));
+            questions.ask(leaders.turns, Target::Broker(leader), Box::pin(question));
         }
         for answer in questions.answers().await.into_iter().flatten() {
             let index = known.index_of(answer.place).expect("it was asked for");
             known.0[index] = answer;
         }
 
-        self.ask_for_next_scrape(source, standing);
+        self.ask_for_next_scrape(leaders, standing);
         let known = Arc::new(known);
-        self.known.with_now(|last| *last = known.clone());
+        self.known.with(|last| *last = known.clone()).await;
         known
     }
 
-    fn ask_for_next_scrape(&self, source: &LagSource<'_>, mut entries: Vec<Entry>) {
+    fn ask_for_next_scrape(&self, leaders: &Leaders<'_>, mut entries: Vec<Entry>) {
         let Ok(turn) = self.slow_reading.clone().try_lock_owned() else {
             return;
         };
@@ -142,42 +150,42 @@ impl UnreadRecords {
 
         // A leader may not have the time for all.
         entries.sort_by_key(|entry| entry.asked_at);
-        let questions = Questions::<()>::new(source.runtime);
-        for (leader, question) in self.questions(source, entries, READING_MAX) {
+        let questions = Questions::<()>::new(leaders.runtime);
+        for (leader, question) in self.questions(leaders, entries, READING_MAX) {
             let late_answers = self.late_answers.clone();
             let turn = turn.clone();
             let question = async move {
                 let answers = question.await.into_iter().map(|entry| (entry.place, entry));
-                late_answers.with_now(|all| all.extend(answers));
+                late_answers.with(|all| all.extend(answers)).await;
                 drop(turn);
                 None
             };
-            questions.ask(source.turns, Target::Broker(leader), Box::pin(question));
+            questions.ask(leaders.turns, Target::Broker(leader), Box::pin(question));
         }
     }
 
     /// For each leader, the question about its `entries`. It gives those that have got an answer.
     fn questions(
         &self,
-        source: &LagSource<'_>,
+        leaders: &Leaders<'_>,
         entries: Vec<Entry>,
         reading: Duration,
     ) -> Vec<(NodeId, BoxFuture<'static, Vec<Entry>>)> {
         let mut by_leader: BTreeMap<NodeId, (Vec<Entry>, Vec<Position>)> = BTreeMap::new();
         for entry in entries {
-            if let Some((leader, position)) = locate(source.snapshot, entry.place) {
+            if let Some((leader, position)) = locate(leaders.snapshot, entry.place) {
                 let (entries, positions) = by_leader.entry(leader).or_default();
                 entries.push(entry);
                 positions.push(position);
             }
         }
 
-        let asked_at = source.runtime.clock.now();
+        let asked_at = leaders.runtime.clock.now();
         let mut questions: Vec<(NodeId, BoxFuture<'static, _>)> = Vec::new();
         for (leader, (entries, positions)) in by_leader {
-            let own_logs = (leader == source.node_id).then(|| self.own_logs.clone());
-            let snapshot = source.snapshot.clone();
-            let connections = source.connections.clone();
+            let own_logs = (leader == leaders.node_id).then(|| self.own_logs.clone());
+            let snapshot = leaders.snapshot.clone();
+            let connections = leaders.connections.clone();
 
             let question = async move {
                 let records = match own_logs {
