@@ -141,6 +141,12 @@ def check_commands_for_strimzi(engine: Engine) -> None:
             project.up()
             stock_client.write_and_read(BROKER, "relative")
 
+    # With a file of its own, the node may be one of a cluster, and must not found another.
+    with Container(engine, "broker") as container:
+        container.write("/mnt/shared/config/server.properties", "node.id=2")
+        container.start({}, ["sh", "-c", of_kafka_3])
+        assert "kafka-storage:" in refusal(container)
+
 
 def check_two_sets_of_data_are_both_named(engine: Engine) -> None:
     with Project(engine, {}) as project:

@@ -179,16 +179,17 @@ impl LagSource<'_> {
             connections: self.connections,
             turns: self.turns,
         };
-        let known = self
+        let records = self
             .unread_records
             .at(&leaders, places.collect(), report.max_series())
             .await;
         let now = self.runtime.clock.wall();
 
+        let mut records = records.into_iter();
         let mut oldest = Top::new(report);
         for reading in readings {
             let record = match reading.unread {
-                Some((place, _)) => known.record_at(place),
+                Some(_) => records.next().expect("each place has a record"),
                 None => NextRecord::Nothing,
             };
             if let Some(age_ms) = record.age_ms(now) {

@@ -2,6 +2,7 @@
 //! group does not move, so it is remembered. A scrape waits only for the places to which groups have moved,
 //! and only for as long as memory and the page cache take. Slower reads happen between two scrapes.
 
+use std::cell::OnceCell;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,11 +29,10 @@ const QUICK_READING: Duration = Duration::from_millis(10);
 /// Where a group goes on in a partition.
 pub(super) type Place = (TopicId, PartitionIndex, Offset);
 
-/// What is known about the places of the last scrape, sorted by place.
-pub(super) struct Known(Vec<Entry>);
-
 #[derive(Clone, Copy)]
 struct Entry {
+    /// Its index among the places of its scrape.
+    index: usize,
     place: Place,
     record: NextRecord,
     /// The end of the partition when its leader was asked.
@@ -40,19 +40,25 @@ struct Entry {
     asked_at: Instant,
 }
 
-impl Known {
-    pub(super) fn record_at(&self, place: Place) -> NextRecord {
-        self.get(place)
-            .map_or(NextRecord::Unknown, |entry| entry.record)
-    }
+/// Finds the entries of the last scrape. Places nearly always come in the same order as then.
+struct Earlier {
+    entries: Vec<Entry>,
+    indexes: OnceCell<BTreeMap<Place, usize>>,
+}
 
-    fn get(&self, place: Place) -> Option<&Entry> {
-        self.index_of(place).map(|index| &self.0[index])
-    }
+impl Earlier {
+    fn get(&self, index: usize, place: Place) -> Option<&Entry> {
+        if let Some(entry) = self.entries.get(index)
+            && entry.place == place
+        {
+            return Some(entry);
+        }
 
-    fn index_of(&self, place: Place) -> Option<usize> {
-        let found = self.0.binary_search_by_key(&place, |entry| entry.place);
-        found.ok()
+        let by_place = |entry: &Entry| (entry.place, entry.index);
+        let indexes = self
+            .indexes
+            .get_or_init(|| self.entries.iter().map(by_place).collect());
+        indexes.get(&place).map(|index| &self.entries[*index])
     }
 }
 
@@ -68,7 +74,7 @@ pub(super) struct Leaders<'a> {
 /// The memory of one broker's scrapes.
 pub(crate) struct UnreadRecords {
     own_logs: RecordTimes,
-    known: Shared<Arc<Known>>,
+    known: Shared<Vec<Entry>>,
     /// The answers that have come since the last scrape.
     late_answers: Shared<BTreeMap<Place, Entry>>,
     /// Locked while leaders read between scrapes.
@@ -79,7 +85,7 @@ impl UnreadRecords {
     pub(crate) fn new(runtime: &Runtime, own_logs: RecordTimes) -> UnreadRecords {
         UnreadRecords {
             own_logs,
-            known: runtime.shared(Arc::new(Known(Vec::new()))),
+            known: runtime.shared(Vec::new()),
             late_answers: runtime.shared(BTreeMap::new()),
             slow_reading: Arc::default(),
         }
@@ -89,30 +95,38 @@ impl UnreadRecords {
     pub(super) async fn at(
         &self,
         leaders: &Leaders<'_>,
-        mut places: Vec<(Place, Offset)>,
+        places: Vec<(Place, Offset)>,
         series_max: usize,
-    ) -> Arc<Known> {
-        places.sort_unstable();
-        places.dedup();
-        let earlier = self.known.with(|known| known.clone()).await;
+    ) -> Vec<NextRecord> {
+        let earlier = Earlier {
+            entries: self.known.with(|known| known.clone()).await,
+            indexes: OnceCell::new(),
+        };
         let late_answers = self.late_answers.with(std::mem::take).await;
         let now = leaders.runtime.clock.now();
 
-        let mut known = Known(Vec::with_capacity(places.len()));
+        let mut known = Vec::with_capacity(places.len());
         let mut moved = Vec::new();
         let mut standing = Vec::new();
-        for (place, end) in places {
-            let remembered = late_answers.get(&place).or_else(|| earlier.get(place));
+        for (index, (place, end)) in places.into_iter().enumerate() {
+            let remembered = late_answers
+                .get(&place)
+                .or_else(|| earlier.get(index, place));
             let valid =
                 remembered.filter(|entry| entry.record != NextRecord::Nothing || entry.end == end);
 
             let new = Entry {
+                index,
                 place,
                 record: NextRecord::Unknown,
                 end,
                 asked_at: now,
             };
-            let entry = valid.map_or(new, |entry| Entry { end, ..*entry });
+            let entry = valid.map_or(new, |entry| Entry {
+                index,
+                end,
+                ..*entry
+            });
             if valid.is_none() {
                 moved.push(entry);
             } else if entry.record == NextRecord::Unknown
@@ -120,7 +134,7 @@ impl UnreadRecords {
             {
                 standing.push(entry);
             }
-            known.0.push(entry);
+            known.push(entry);
         }
 
         // The report has no room for the others. They get their turn once they stand still.
@@ -132,14 +146,13 @@ impl UnreadRecords {
             questions.ask(leaders.turns, Target::Broker(leader), Box::pin(question));
         }
         for answer in questions.answers().await.into_iter().flatten() {
-            let index = known.index_of(answer.place).expect("it was asked for");
-            known.0[index] = answer;
+            known[answer.index] = answer;
         }
 
         self.ask_for_next_scrape(leaders, standing);
-        let known = Arc::new(known);
-        self.known.with(|last| *last = known.clone()).await;
-        known
+        let records = known.iter().map(|entry| entry.record).collect();
+        self.known.with(|last| *last = known).await;
+        records
     }
 
     fn ask_for_next_scrape(&self, leaders: &Leaders<'_>, mut entries: Vec<Entry>) {
