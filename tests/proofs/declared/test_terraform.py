@@ -35,7 +35,7 @@ def test_the_recipe_creates_changes_imports_and_revokes(lab: Lab) -> None:
 
     def tofu(text: str, *arguments: str, code: int = 0) -> str:
         (lab.folder / "main.tf").write_text(text)
-        command = [programs.opentofu(), arguments[0], "-no-color", "-input=false", *arguments[1:]]
+        command = [str(programs.opentofu()), arguments[0], "-no-color", "-input=false", *arguments[1:]]
         done = subprocess.run(command, cwd=lab.folder, env=variables, capture_output=True, text=True, check=False)
         assert done.returncode == code, done.stdout + done.stderr
         return done.stdout + done.stderr

@@ -2,6 +2,7 @@
 //! everything, require progress within a time limit, restart the nodes a last time, and read
 //! everything back.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use milena_runtime::{Lane, Runtime};
@@ -243,6 +244,7 @@ async fn require_progress_without(context: &RunContext, plan: &Plan) -> Result<(
     if let Some(core) = core_of(plan, &broken)
         && must_go_on
     {
+        until_earlier_decisions_are_known(cluster, &core).await;
         let mut partitions = Vec::new();
 
         // a partition may be about to move to nodes of which too few are left
@@ -275,6 +277,27 @@ async fn require_progress_without(context: &RunContext, plan: &Plan) -> Result<(
 
     cluster.power_on_all();
     until_serving(context, "a node that was away does not serve").await
+}
+
+/// A controller that had lost its majority may have made decisions that only its successor commits.
+/// They can leave a partition to the node that is away. If there is no leader, this waits until the next
+/// one has committed something, and the brokers of `core` know that.
+async fn until_earlier_decisions_are_known(cluster: &Cluster, core: &BTreeSet<usize>) {
+    if cluster.has_known_leader() {
+        return;
+    }
+
+    let committed_before = cluster.nodes().filter_map(|node| node.quorum()?.1).max();
+    let deadline = cluster.world.now() + RESTART_TIME;
+    for (index, member) in cluster.members().enumerate() {
+        while core.contains(&index) && cluster.world.now() < deadline {
+            let snapshot = member.snapshot().await;
+            if snapshot.map(|snapshot| snapshot.image.next_offset()) > committed_before {
+                break;
+            }
+            cluster.world.sleep(POLL_INTERVAL).await;
+        }
+    }
 }
 
 /// Waits until all nodes serve except those that stay down. `what` is the failure if they do not.

@@ -103,6 +103,16 @@ pub(crate) fn alteration(leader: &Leader) -> Option<Alteration> {
     })
 }
 
+/// Whether the proposal adds a broker that has registered again since. The controller then rejects it
+/// for good, because broker epochs only rise (KIP-903).
+pub(crate) fn adds_earlier_incarnation(leader: &Leader, active: &ActiveBrokers) -> bool {
+    let proposed = leader.proposed().unwrap_or_default();
+    proposed.iter().any(|(replica, seen)| {
+        let has_registered_again = active.get(replica).is_some_and(|epoch| epoch > seen);
+        has_registered_again && *seen != UNKNOWN && !leader.leadership().isr.contains(replica)
+    })
+}
+
 /// The meaning of the controller's answer to an AlterPartition request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Answer {

@@ -227,6 +227,13 @@ impl Leader {
         }
     }
 
+    /// The requests with an unknown outcome cannot be accepted any more.
+    pub(crate) fn forget_lost_requests(&mut self) {
+        if let Some(proposal) = &mut self.proposed {
+            proposal.unknown_since = None;
+        }
+    }
+
     /// When the last request failed with an unknown outcome.
     pub(crate) fn unknown_since(&self) -> Option<Instant> {
         self.proposed.as_ref()?.unknown_since

@@ -297,6 +297,7 @@ impl Replica {
     ) {
         let node = self.node;
         let lag_max = self.config.lag_time_max;
+        let active = self.active.clone();
         let Some(leader) = self.leader_mut() else {
             return;
         };
@@ -324,7 +325,15 @@ impl Replica {
                     actions.push(Action::ReviewWaiters);
                 }
             }
-            Answer::RetryRejected => self.request_change(actions),
+            Answer::RetryRejected => {
+                // No copy can be accepted from now on, but one may have been since this rejection.
+                // The answer to one more request tells.
+                if isr::adds_earlier_incarnation(leader, &active) {
+                    sometimes!("a lost ISR change named a broker that has registered again");
+                    leader.forget_lost_requests();
+                }
+                self.request_change(actions);
+            }
             Answer::Unknown => {
                 leader.mark_unknown(now);
                 self.request_change(actions);

@@ -675,6 +675,34 @@ fn a_repeated_isr_change_keeps_its_broker_epochs() {
 }
 
 #[test]
+fn a_lost_request_for_a_broker_that_has_registered_again_is_given_up_at_once() {
+    let mut replica = leader_alone_in_isr();
+    let answer = |code| Event::Altered {
+        asked_on: PartitionEpoch(1),
+        outcome: Err(code),
+    };
+    send(&mut replica, fetched_as(2, 20, 5));
+    send(&mut replica, answer(ErrorCode::RequestTimedOut));
+    let mut answer_to_rejection = |registered: i64| {
+        send(&mut replica, active(&[(1, 10), (2, registered)]));
+        proposed_isr(&send(&mut replica, answer(ErrorCode::IneligibleReplica)))
+    };
+    let repeated = Some(vec![(1, 10), (2, 20)]);
+    assert_eq!(
+        answer_to_rejection(20),
+        repeated,
+        "the lost copy may arrive"
+    );
+    assert_eq!(answer_to_rejection(21), repeated, "it may have arrived");
+    assert_eq!(answer_to_rejection(21), None);
+
+    assert_eq!(
+        proposed_isr(&send(&mut replica, fetched_as(2, 21, 5))),
+        Some(vec![(1, 10), (2, 21)])
+    );
+}
+
+#[test]
 fn a_follower_that_the_controller_refuses_does_not_hold_back_the_high_watermark() {
     let mut replica = leader_alone_in_isr();
     assert_eq!(

@@ -377,7 +377,12 @@ impl Node {
         let mut servers = self.servers;
         servers.extend(self.mirrors.and_then(|mirrors| mirrors.stop()));
         servers.extend(self.listening.stop().await);
-        Server::stop_all(servers).await;
+
+        // Without its metadata log, a node never learns that a broker is gone for which a request waits.
+        select! {
+            () = Server::stop_all(servers) => {}
+            _ = self.metalog.failed() => {}
+        }
 
         // The broker awaits this once it has closed its own logs.
         let close_metalog = async {
