@@ -14,7 +14,7 @@ use milena_types::{Offset, TopicPartition};
 use milena_world::{DiskHarm, Effect, Strike, World};
 
 use crate::plan::groups::REPLICAS;
-use crate::plan::{Args, Damage, DamagedNodes, DataLoss, Machine, Plan, PlanPartition};
+use crate::plan::{Args, Damage, DamagedNodes, DataLoss, Machine, Plan, PlanPartition, Topic};
 
 /// The log on which all others of a node depend.
 pub const METADATA_LOG: &str = "__cluster_metadata-0";
@@ -41,6 +41,8 @@ pub struct Excuses {
     with_broken_metadata_logs: BTreeSet<(u16, u64)>,
     /// Where the durable batches of each lazily synced log ended when the only node last started.
     kept: BTreeMap<String, Offset>,
+    /// The highest offset to which any replica of each log has moved its start.
+    starts: BTreeMap<String, Offset>,
 }
 
 /// A fact that is no strike.
@@ -58,6 +60,8 @@ pub enum Circumstance {
     BrokenMetadataLog(u16, u64),
     /// The only node starts, and its disk has the batches of this log up to this offset.
     Kept(String, Offset),
+    /// A replica of this log moves its start to this offset. The model judges whether it may.
+    Starts(String, Offset),
 }
 
 /// The step in which a node has given up.
@@ -88,6 +92,7 @@ impl Excuses {
             with_stopped_replicas: BTreeSet::new(),
             with_broken_metadata_logs: BTreeSet::new(),
             kept: BTreeMap::new(),
+            starts: BTreeMap::new(),
         }
     }
 
@@ -109,6 +114,10 @@ impl Excuses {
                 self.with_broken_metadata_logs.insert((node, process));
             }
             Circumstance::Kept(name, end) => _ = self.kept.insert(name, end),
+            Circumstance::Starts(name, start) => {
+                let highest = self.starts.entry(name).or_default();
+                *highest = start.max(*highest);
+            }
         }
     }
 
@@ -122,6 +131,7 @@ impl Excuses {
                 self.with_broken_metadata_logs.contains(&(*node, *process))
             }
             Circumstance::Kept(name, end) => self.kept.get(name) == Some(end),
+            Circumstance::Starts(name, start) => self.starts.get(name) >= Some(start),
         }
     }
 
@@ -186,6 +196,22 @@ impl Hit<'_> {
             _ => false,
         }
     }
+
+    /// Whether it [lasts](Hit::lasts) in a file on which the log `name` depends.
+    fn lasts_for(&self, name: &str) -> bool {
+        match self.harm {
+            DiskHarm::Corrupted(path) | DiskHarm::DroppedWrites(path) => {
+                self.lasts() && affects(path, name)
+            }
+            _ => self.lasts(),
+        }
+    }
+
+    /// Whether it lasts in a file that the whole node or disk needs. Damage in the log of one partition
+    /// must stay in that partition.
+    fn lasts_for_all(&self) -> bool {
+        self.lasts_for(METADATA_LOG)
+    }
 }
 
 /// What may be lost.
@@ -228,6 +254,16 @@ impl Excuses {
         let is_durable = self.plan.topics.get(usize::from(tp.topic));
         let is_durable = is_durable.is_none_or(|topic| topic.is_durable());
         self.elected_uncleanly.contains(&name) || (!is_durable && self.has_lost_unsynced(&name))
+    }
+
+    /// The offset below which retention has deleted records of `tp` on some replica.
+    pub fn expired_below(&self, tp: PlanPartition) -> Offset {
+        let topic = self.plan.topics.get(usize::from(tp.topic));
+        if !topic.is_some_and(Topic::has_retention) {
+            return Offset::ZERO;
+        }
+        let start = self.starts.get(&tp.to_string());
+        start.copied().unwrap_or(Offset::ZERO)
     }
 
     /// The offset from which on the committed records of `partition` may be gone, if any may be.
@@ -374,6 +410,12 @@ impl Excuses {
             && faults.any(|fault| fault.data_loss() >= DataLoss::Corruption)
     }
 
+    /// Whether such a fault has destroyed data on which the log `name` depends.
+    pub fn has_destroyed_data_of(&self, name: &str) -> bool {
+        let is_replaced = self.hits().any(|hit| *hit.harm == DiskHarm::Replaced);
+        self.has_destroyed_data() && (is_replaced || self.is_corrupted(Some(name)))
+    }
+
     /// Whether a disk of `node` has failed an operation, or was missing.
     pub fn has_failed_disk(&self, node: u16) -> bool {
         self.hits_of(node).any(|hit| hit.fails())
@@ -438,20 +480,20 @@ impl Excuses {
         // A format that has failed leaves a directory that later starts refuse.
         let is_in_time = |hit: &Hit| hit.process == process || step == GaveUp::Starting;
         let mut hits = self.hits_of(node);
-        hits.any(|hit| hit.lasts() || (hit.fails() && is_in_time(&hit)))
+        hits.any(|hit| hit.lasts_for_all() || (hit.fails() && is_in_time(&hit)))
             || self.with_broken_metadata_logs.contains(&(node, process))
     }
 
     /// Whether that process may take its log directory `disk` out of service.
     pub fn explains_failed_directory(&self, node: u16, process: u64, disk: &str) -> bool {
         let mut hits = self.hits_of(node).filter(|hit| hit.disk == disk);
-        hits.any(|hit| hit.lasts() || (hit.fails() && hit.process == process))
+        hits.any(|hit| hit.lasts_for_all() || (hit.fails() && hit.process == process))
     }
 
     /// Whether `node` may start without its log directory `disk`, whose format may have failed long ago.
     pub fn explains_left_out_directory(&self, node: u16, disk: &str) -> bool {
         let mut hits = self.hits_of(node).filter(|hit| hit.disk == disk);
-        hits.any(|hit| hit.lasts() || hit.fails())
+        hits.any(|hit| hit.lasts_for_all() || hit.fails())
     }
 
     /// Whether `node` may find its log `name` damaged. No checksum covers the offset and the epoch of
@@ -467,10 +509,11 @@ impl Excuses {
         })
     }
 
-    /// Whether that process of `node` may find that reads of a log keep failing.
-    pub fn explains_unreadable_log(&self, node: u16, process: u64) -> bool {
+    /// Whether that process of `node` may find that reads of its log `name` keep failing.
+    pub fn explains_unreadable_log(&self, node: u16, process: u64, name: &str) -> bool {
+        let has_failed = |hit: &Hit| *hit.harm == DiskHarm::Failed && hit.process == process;
         let mut hits = self.hits_of(node);
-        hits.any(|hit| hit.lasts() || (*hit.harm == DiskHarm::Failed && hit.process == process))
+        hits.any(|hit| hit.lasts_for(name) || has_failed(&hit))
     }
 
     /// Whether `node` may be unable to open its log `name`. What a failed operation has left behind
@@ -478,7 +521,9 @@ impl Excuses {
     pub fn explains_unopened_log(&self, node: u16, name: &str) -> bool {
         let mut effects = self.effects_on(Machine::Node(node));
         effects.any(|effect| *effect == Effect::NoDescriptor)
-            || self.hits_of(node).any(|hit| hit.fails() || hit.lasts())
+            || self
+                .hits_of(node)
+                .any(|hit| hit.fails() || hit.lasts_for(name))
             || self.explains_damage(node, name)
     }
 
@@ -740,6 +785,36 @@ mod tests {
 
         assert!(excuses.explains_damage(0, "t0-0"));
         assert!(!excuses.explains_damage(1, "t0-0"));
+    }
+
+    #[test]
+    fn a_corrupted_log_explains_no_bad_news_of_other_logs_or_of_its_node() {
+        let first = Plan::disk_path(0);
+        let mut excuses = planned(3, "topic partitions=2\nfault at_us=1 kind=rot which=0");
+        strike(&mut excuses, 0, corrupted("t0-0/0.log"));
+
+        assert!(excuses.explains_unopened_log(0, "t0-0") && excuses.has_destroyed_data_of("t0-0"));
+        assert!(!excuses.explains_unopened_log(0, "t0-1"));
+        assert!(!excuses.explains_unreadable_log(0, 1, "t0-1"));
+        assert!(!excuses.has_destroyed_data_of("t0-1"));
+        assert!(!excuses.explains_failed_directory(0, 1, &first));
+        assert!(!excuses.explains_end(0, 2, GaveUp::Starting));
+
+        strike(&mut excuses, 0, corrupted("__cluster_metadata-0/0.log"));
+        assert!(excuses.explains_end(0, 2, GaveUp::Starting));
+    }
+
+    #[test]
+    fn retention_excuses_only_the_records_that_it_has_deleted() {
+        let after_deletion = |lines| {
+            let mut excuses = planned(1, lines);
+            assert_eq!(excuses.expired_below(T0), Offset::ZERO);
+            excuses.add(Circumstance::Starts(T0.to_string(), Offset(7)));
+            excuses.add(Circumstance::Starts(T0.to_string(), Offset(5)));
+            excuses.expired_below(T0)
+        };
+        assert_eq!(after_deletion("topic retention.ms=100"), Offset(7));
+        assert_eq!(after_deletion("topic"), Offset::ZERO);
     }
 
     #[test]

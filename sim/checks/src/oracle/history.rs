@@ -1,9 +1,12 @@
 //! Constructed histories for tests of oracles.
 
+use std::sync::Arc;
+
 use milena_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 use super::{ORACLES, Registered};
 use crate::draw::draw;
+use crate::excuses::{Circumstance, Excuses};
 use crate::observation::{LogBatch, MemberId, Observation, Payload, ReadRecord, RecordId};
 use crate::plan::{Mode, Plan, PlanPartition};
 
@@ -129,9 +132,25 @@ pub(crate) fn fires(history: &[Observation]) -> Vec<&'static str> {
 
 /// As [`fires`], in a run of `plan`.
 pub(crate) fn fires_in(plan: &Plan, history: &[Observation]) -> Vec<&'static str> {
+    fires_after(plan, &[], history)
+}
+
+/// The same after `circumstances`.
+pub(crate) fn fires_after(
+    plan: &Plan,
+    circumstances: &[Circumstance],
+    history: &[Observation],
+) -> Vec<&'static str> {
+    let mut excuses = Excuses::none(plan);
+    for circumstance in circumstances {
+        excuses.add(circumstance.clone());
+    }
+    let excuses = Arc::new(excuses);
+
     let mut fired = Vec::new();
     for Registered { rule, watch, .. } in ORACLES {
         let mut oracle = watch(plan);
+        oracle.excuse(&excuses);
         for (tick, seen) in (1..).zip(history) {
             if rule.observes.contains(&seen.kind()) && oracle.observe(seen, tick).is_err() {
                 fired.push(rule.id);

@@ -354,6 +354,9 @@ impl State {
         self.turns.audit(audit);
 
         self.note_unclean_elections(audit);
+        if let Some((log, LogStep::Starts(start))) = audit.of::<Log, LogStep>() {
+            self.note(Circumstance::Starts(log_in(log.dir()).to_owned(), *start));
+        }
         self.update_excuses();
 
         let mut verdicts = Verdicts::default();

@@ -1,10 +1,12 @@
-//! Which records may have been deleted: below a log start that was requested, or any of a topic
-//! with retention. Nothing else may be missing.
+//! Which records may have been deleted: those below a log start that a client has requested, or that
+//! retention has reached. Nothing else may be missing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use milena_types::Offset;
 
+use crate::excuses::Excuses;
 use crate::observation::Observation;
 use crate::plan::{Plan, PlanPartition};
 
@@ -12,19 +14,20 @@ use crate::plan::{Plan, PlanPartition};
 pub(super) struct Trimmed {
     /// The largest offset below which deletion was requested, acknowledged or not.
     requested_below: BTreeMap<PlanPartition, Offset>,
-    /// The topics with retention.
-    retained: BTreeSet<u16>,
+    excuses: Arc<Excuses>,
 }
 
 impl Trimmed {
     pub(super) fn new(plan: &Plan) -> Trimmed {
-        let topics = (0..)
-            .zip(&plan.topics)
-            .filter(|(_, topic)| topic.has_retention());
         Trimmed {
             requested_below: BTreeMap::new(),
-            retained: topics.map(|(index, _)| index).collect(),
+            excuses: Arc::new(Excuses::none(plan)),
         }
+    }
+
+    /// Takes what retention has deleted so far.
+    pub(super) fn excuse(&mut self, excuses: &Arc<Excuses>) {
+        self.excuses = excuses.clone();
     }
 
     /// Takes requests for deletion into account.
@@ -33,11 +36,6 @@ impl Trimmed {
             let most = self.requested_below.entry(*tp).or_insert(*to);
             *most = (*most).max(*to);
         }
-    }
-
-    /// Whether retention deletes from `tp`.
-    pub(super) fn is_retained(&self, tp: PlanPartition) -> bool {
-        self.retained.contains(&tp.topic)
     }
 
     /// The largest offset below which deletion was requested.
@@ -50,11 +48,7 @@ impl Trimmed {
 
     /// Records below this offset may have been deleted, whatever the log start is.
     pub(super) fn deletable_below(&self, tp: PlanPartition) -> Offset {
-        if self.is_retained(tp) {
-            Offset(i64::MAX)
-        } else {
-            self.requested_below(tp)
-        }
+        self.requested_below(tp).max(self.excuses.expired_below(tp))
     }
 
     /// Whether the record at `offset` may be gone.
@@ -64,10 +58,6 @@ impl Trimmed {
 
     /// Records below this offset may have been deleted from a log that starts at `start`.
     pub(super) fn below(&self, tp: PlanPartition, start: Offset) -> Offset {
-        if self.is_retained(tp) {
-            start
-        } else {
-            start.min(self.requested_below(tp))
-        }
+        start.min(self.deletable_below(tp))
     }
 }

@@ -7,6 +7,7 @@ use milena_broker::Hosted;
 use milena_types::{NodeId, TopicPartition};
 
 use crate::cluster::Hindered;
+use crate::excuses::METADATA_LOG;
 use crate::fault::process::broken_invariant;
 use crate::oracle::progress::disruptions::Scope;
 use crate::plan::PlanPartition;
@@ -14,6 +15,25 @@ use crate::workload::RunContext;
 
 /// How long a broker takes to hand over a partition that it has stopped.
 const HANDOVER: Duration = Duration::from_secs(1);
+
+/// An operator may have to repair what was destroyed. Until then, the users of that log wait, and so may
+/// any transaction or group.
+fn note_destroyed_data(context: &RunContext) {
+    let excuses = context.cluster.excuses.now();
+    if !excuses.has_destroyed_data() {
+        return;
+    }
+    if excuses.has_destroyed_data_of(METADATA_LOG) {
+        return context.disrupt(Scope::All, HANDOVER);
+    }
+
+    context.disrupt(Scope::Coordinators, HANDOVER);
+    for tp in context.cluster.plan().partitions() {
+        if excuses.has_destroyed_data_of(&tp.to_string()) {
+            context.disrupt(Scope::Partition(tp), HANDOVER);
+        }
+    }
+}
 
 /// Follows those faults.
 #[derive(Default)]
@@ -37,11 +57,7 @@ impl Hindrances {
             }
         }
 
-        // An operator may have to act.
-        if context.cluster.excuses.now().has_destroyed_data() {
-            context.disrupt(Scope::All, HANDOVER);
-        }
-
+        note_destroyed_data(context);
         if context.cluster.times_done(broken_invariant::NAME) > 0 {
             self.note_stopped_replicas(context);
         }

@@ -120,7 +120,8 @@ pub(crate) fn report_files(context: &RunContext, plan: &Plan) {
 
         for member in context.cluster.members().filter(|member| member.hosts(tp)) {
             // Beyond the promises nobody restarts it, so it lacks what the others have taken since.
-            if plan.nodes > 1 && is_stopped_by_fault(&member, tp) {
+            let is_left_alone = !context.cluster.excuses.now().is_within_promises();
+            if plan.nodes > 1 && is_left_alone && is_stopped_by_fault(&member, tp) {
                 continue;
             }
             let mut batches = whole_log(&member, tp);

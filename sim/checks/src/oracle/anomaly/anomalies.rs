@@ -3,10 +3,12 @@
 //! transaction of one step. The history is checked once, at the end.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use milena_types::Offset;
 
 use super::{Fate, History, Step, Transaction, Value, find};
+use crate::excuses::Excuses;
 use crate::observation::{Observation, ReadRecord, RecordId};
 use crate::oracle::trimmed::Trimmed;
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
@@ -137,6 +139,10 @@ fn value(record: RecordId) -> Value {
 }
 
 impl Oracle for Anomalies {
+    fn excuse(&mut self, excuses: &Arc<Excuses>) {
+        self.trimmed.excuse(excuses);
+    }
+
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
         self.trimmed.observe(seen);
         match seen {

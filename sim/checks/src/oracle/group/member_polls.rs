@@ -2,9 +2,11 @@
 //! gap from its assignment on (G8). Deleted records may be missing.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use milena_types::Offset;
 
+use crate::excuses::Excuses;
 use crate::observation::{MemberId, Observation, OfMember, ReadRecord, RecordId};
 use crate::oracle::trimmed::Trimmed;
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
@@ -95,6 +97,10 @@ impl MemberPolls {
 }
 
 impl Oracle for MemberPolls {
+    fn excuse(&mut self, excuses: &Arc<Excuses>) {
+        self.trimmed.excuse(excuses);
+    }
+
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         self.trimmed.observe(seen);
         match seen {

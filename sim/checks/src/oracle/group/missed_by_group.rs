@@ -3,9 +3,11 @@
 //! the log has.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use milena_types::Offset;
 
+use crate::excuses::Excuses;
 use crate::observation::{MemberId, Observation, OfGroup, OfMember, RecordId};
 use crate::oracle::trimmed::Trimmed;
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
@@ -82,6 +84,10 @@ impl MissedByGroup {
 }
 
 impl Oracle for MissedByGroup {
+    fn excuse(&mut self, excuses: &Arc<Excuses>) {
+        self.trimmed.excuse(excuses);
+    }
+
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         self.trimmed.observe(seen);
         match seen {

@@ -1,10 +1,18 @@
 //! Within one generation of a consumer group, only one member gets records of a partition (G1). A
 //! static member that restarts is the same member.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+use milena_batch::Record;
+use milena_log::{Log, LogStep};
+use milena_wire::group_record::GroupRecord;
 
 use crate::observation::{MemberId, Observation, OfMember};
-use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
+use crate::oracle::state::AUDIT;
+use crate::oracle::state::replay::records_in;
+use crate::oracle::state::written::batches_in;
+use crate::oracle::{Audit, Oracle, Rule, Verdict, WITHIN_PROMISES};
+use crate::plan::topics::GROUPS_TOPIC;
 use crate::plan::{Plan, PlanPartition};
 
 /// Its description.
@@ -12,24 +20,36 @@ pub(crate) const RULE: Rule = Rule {
     id: "one-owner",
     promise: "In one generation of a consumer group, only one member gets records of a partition",
     guarantees: &["G1"],
-    observes: &["Member"],
+    observes: &["Member", AUDIT],
     holds: WITHIN_PROMISES,
 };
 
 /// Creates it for a run of a plan.
-pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(OneOwner {
         owners: BTreeMap::new(),
-        may_restart: plan.offsets_expire() || plan.mixes_protocols(),
+        removed: BTreeSet::new(),
     })
 }
 
 pub(super) struct OneOwner {
     /// The owner of each partition by group and generation.
     owners: BTreeMap<(u16, i32, PlanPartition), MemberId>,
-    /// Whether groups are deleted with their expired offsets, or change their protocol while they
-    /// are empty. Their generations then start again.
-    may_restart: bool,
+    /// The groups that a coordinator has deleted, or given another protocol. Their generations may
+    /// have started again.
+    removed: BTreeSet<String>,
+}
+
+/// The group that `record` removes, if it is the tombstone of one.
+fn removed_by(record: &Record) -> Option<String> {
+    if record.value.is_some() {
+        return None;
+    }
+    match GroupRecord::decode(record.key.as_ref()?, None).ok()? {
+        GroupRecord::GroupMetadata(key, _) => Some(key.group.to_string()),
+        GroupRecord::ConsumerGroupMetadata(key, _) => Some(key.group_id.to_string()),
+        _ => None,
+    }
 }
 
 fn is_same(owner: MemberId, member: MemberId) -> bool {
@@ -38,6 +58,18 @@ fn is_same(owner: MemberId, member: MemberId) -> bool {
 }
 
 impl Oracle for OneOwner {
+    fn audit(&mut self, audit: &Audit) -> Verdict {
+        if let (log, LogStep::Appends(pieces)) = audit.of::<Log, LogStep>()?
+            && log.dir().starts_with(GROUPS_TOPIC)
+        {
+            for batch in batches_in(pieces) {
+                let removed = records_in(&batch).filter_map(|one| removed_by(&one));
+                self.removed.extend(removed);
+            }
+        }
+        None
+    }
+
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         let Observation::Member {
             id,
@@ -52,7 +84,7 @@ impl Oracle for OneOwner {
             return Ok(());
         };
 
-        if self.may_restart {
+        if self.removed.contains(&Plan::group_id(id.group)) {
             return Ok(());
         }
 

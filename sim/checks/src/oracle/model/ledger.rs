@@ -195,14 +195,21 @@ impl Ledger {
     }
 
     pub(super) fn audit(&mut self, audit: &Audit, time: Duration, verdicts: &mut Verdicts) {
-        if let Some((log, LogStep::Inherits(start))) = audit.of::<Log, LogStep>() {
-            self.offload(partition_of(log), *start);
+        let machine = audit.node.index();
+        match audit.of::<Log, LogStep>() {
+            Some((log, LogStep::Inherits(start))) => self.offload(partition_of(log), *start),
+            Some((log, LogStep::Forgets(end))) => {
+                let partition = self.get(partition_of(log));
+                if let Some(partition) = partition.filter(|one| !one.outdated.contains(&machine)) {
+                    check_forgotten(partition, *end, verdicts);
+                }
+            }
+            _ => {}
         }
+
         let Some((id, step)) = audit.of::<TopicIdPartition, PartitionStep>() else {
             return;
         };
-
-        let machine = audit.node.index();
         match step {
             PartitionStep::Opens(name, node) => {
                 self.machines.insert(*node, machine);
@@ -411,6 +418,18 @@ impl Ledger {
     }
 }
 
+/// Checks that a replica may go on without the records below `end`, and without their producers.
+fn check_forgotten(partition: &Partition, end: Offset, verdicts: &mut Verdicts) {
+    let needed = partition.kept_within(partition.offloaded_below..end).next();
+    let result = needed.map_or(Ok(()), |record| {
+        Err(format!(
+            "{} forgets all below {end}, although nothing has deleted offset {}",
+            partition.name, record.offset
+        ))
+    });
+    verdicts.check(&LOG_START, result);
+}
+
 /// Checks a change of the state of a replica.
 fn check_change(
     partition: &Partition,
@@ -519,6 +538,16 @@ mod tests {
         };
         assert!(fires(Offset(2)).is_empty());
         assert_eq!(fires(Offset(1)), ["committed-in-sync"]);
+    }
+
+    #[test]
+    fn a_replica_forgets_only_deleted_records() {
+        let mut log = Log::of([plain("a"), plain("b")]);
+        log.partition_mut().deleted_below = Offset(1);
+
+        let fires = |end| broken(|all| check_forgotten(log.partition(), Offset(end), all));
+        assert!(fires(1).is_empty());
+        assert_eq!(fires(2), ["log-start"]);
     }
 
     #[test]

@@ -11,6 +11,7 @@
 //! | `writes` | what a leader does with a batch, and what it acknowledges |
 //! | `fetches`, `searches` | what consumers get |
 //! | `cleaning`, `deletion` | what a log removes, and what it must remove |
+//! | `asked_deletions` | that a client has asked for what a broker deletes on request |
 //! | `queues`, `deliveries` | the records of share groups |
 //! | `groups`, `offsets`, `transactions` | the decisions of coordinators |
 

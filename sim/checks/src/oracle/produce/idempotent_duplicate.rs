@@ -5,9 +5,11 @@
 //! by then, so no single read has both. The copy of a log for another disk is such a replica too.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use milena_types::Offset;
 
+use crate::excuses::Excuses;
 use crate::observation::{Observation, ReadRecord, RecordId};
 use crate::oracle::trimmed::Trimmed;
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
@@ -86,6 +88,10 @@ pub(super) fn idempotent(plan: &Plan) -> BTreeSet<u16> {
 }
 
 impl Oracle for IdempotentDuplicate {
+    fn excuse(&mut self, excuses: &Arc<Excuses>) {
+        self.trimmed.excuse(excuses);
+    }
+
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         self.trimmed.observe(seen);
         match seen {

@@ -6,7 +6,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
+use milena_batch::BatchHeader;
 use milena_log::txn_index::AbortedTxn;
 use milena_log::{Log, LogStep};
 use milena_probe::Digest;
@@ -15,7 +17,7 @@ use milena_world::Node;
 
 use super::producers::{Replayed, replay};
 use super::replay::STEPS_PER_COMPARISON;
-use super::written::{Batches, last_epoch, partition_of};
+use super::written::{Batches, batches_in, last_epoch, partition_of};
 use super::{AUDIT, Audit, Verdict};
 use crate::excuses::{Excuses, log_in};
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
@@ -50,6 +52,8 @@ struct Partition {
     replicas: BTreeMap<usize, Replica>,
     /// The log end at which each producer has last expired on any replica.
     expired_at: BTreeMap<ProducerId, Offset>,
+    /// When a leader has first appended a batch at each offset, in virtual time.
+    appended_at: BTreeMap<Offset, Duration>,
 }
 
 #[derive(Default)]
@@ -59,6 +63,51 @@ struct Replica {
     /// Below this offset it knows only the last batch of each producer, as Kafka's snapshots do.
     inherited_to: Offset,
     writes_until_due: u64,
+}
+
+/// The time on a node whose clock has not jumped.
+#[derive(Clone, Copy)]
+struct Clock {
+    virtual_time: Duration,
+    wall_ms: i64,
+    drift_ppm: i64,
+}
+
+impl Clock {
+    fn of(node: &Node, excuses: &Excuses) -> Option<Clock> {
+        let machine = excuses.machine_named(&node.name())?;
+        if excuses.latest_before_jump_ms(machine).is_some() {
+            return None;
+        }
+
+        Some(Clock {
+            virtual_time: node.world().now(),
+            wall_ms: node.runtime()?.clock.wall().get(),
+            drift_ppm: excuses.fastest_drift_ppm(),
+        })
+    }
+
+    /// Checks that the producer of the batch `last` may expire now. Kafka goes by the timestamp of that
+    /// batch, and Milena also by the time of its append.
+    fn check_expiry(
+        self,
+        last: &BatchHeader,
+        appended_at: Duration,
+        expiration_ms: i64,
+    ) -> Result<(), String> {
+        // The clock of a node counts whole milliseconds.
+        let idle_ms = (self.virtual_time - appended_at).as_millis() as i64 + 1;
+        let drift_ms = idle_ms * self.drift_ppm / 1_000_000 + 1;
+        let timestamp_age_ms = self.wall_ms.saturating_sub(last.max_timestamp.get());
+
+        if timestamp_age_ms.max(idle_ms + drift_ms) < expiration_ms {
+            return Err(format!(
+                "producer {} has expired after {idle_ms} ms instead of {expiration_ms}",
+                last.producer_id
+            ));
+        }
+        Ok(())
+    }
 }
 
 /// A replica's state, and what its history says.
@@ -93,7 +142,8 @@ impl Oracle for LogState {
         let end = log.log_end_offset().offset();
         let checked = match history.up_to(last_epoch(log), end) {
             Some(batches) => {
-                partition.compare(audit.node, log, step, batches, history.compacted_to)
+                let clock = Clock::of(audit.node, &self.excuses);
+                partition.compare(audit.node, clock, log, step, batches, history.compacted_to)
             }
             None if history.is_complete() && end > log.local_start().max(history.compacted_to) => {
                 Err(format!(
@@ -125,6 +175,12 @@ impl Partition {
 
         match *step {
             LogStep::Rebuilt | LogStep::Expired => return true,
+            LogStep::Appends(ref pieces) => {
+                for batch in batches_in(pieces) {
+                    let first = self.appended_at.entry(batch.header.base_offset);
+                    first.or_insert(node.world().now());
+                }
+            }
             LogStep::Wrote if replica.writes_until_due == 0 => return true,
             LogStep::Wrote => replica.writes_until_due -= 1,
             LogStep::Forgets(end) => replica.known_since = replica.known_since.max(end),
@@ -141,6 +197,7 @@ impl Partition {
     fn compare(
         &mut self,
         node: &Node,
+        clock: Option<Clock>,
         log: &Log,
         step: &LogStep,
         batches: &Batches,
@@ -154,10 +211,23 @@ impl Partition {
 
         if matches!(step, LogStep::Expired) {
             for (id, producer) in &replayed.producers {
-                if producer.open_since.is_none() && log.producers().get(*id).is_none() {
-                    let expired_at = self.expired_at.entry(*id).or_default();
-                    *expired_at = log.log_end_offset().offset().max(*expired_at);
+                if producer.open_since.is_some() || log.producers().get(*id).is_some() {
+                    continue;
                 }
+
+                let expired_at = self.expired_at.entry(*id).or_default();
+                let last = producer.last;
+                if last.base_offset >= known_since.max(*expired_at)
+                    && let Some(clock) = clock
+                    && let Some(appended_at) = self.appended_at.get(&last.base_offset)
+                {
+                    clock.check_expiry(
+                        last,
+                        *appended_at,
+                        log.config().producer_id_expiration_ms,
+                    )?;
+                }
+                *expired_at = log.log_end_offset().offset().max(*expired_at);
             }
         }
         let since = |id| known_since.max(self.expired_at.get(&id).copied().unwrap_or_default());
@@ -303,6 +373,21 @@ mod tests {
 
     use super::*;
     use crate::oracle::state::examples::*;
+
+    #[test]
+    fn a_producer_expires_only_after_its_time() {
+        let last = plain(b"key", b"value").header;
+        let expires = |idle_ms, wall_ms| {
+            let clock = Clock {
+                virtual_time: Duration::from_millis(idle_ms),
+                wall_ms,
+                drift_ppm: 0,
+            };
+            clock.check_expiry(&last, Duration::ZERO, 1_000).is_ok()
+        };
+        assert!(!expires(990, 990));
+        assert!(expires(1_000, 0) && expires(0, 1_000));
+    }
 
     #[test]
     fn a_producer_with_another_epoch_than_in_the_history_is_reported() {

@@ -2,9 +2,11 @@
 //! acks=1, whatever crashes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use milena_types::Offset;
 
+use crate::excuses::Excuses;
 use crate::observation::{Observation, ReadRecord, RecordId};
 use crate::oracle::trimmed::Trimmed;
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
@@ -119,6 +121,10 @@ impl AcknowledgedLost {
 }
 
 impl Oracle for AcknowledgedLost {
+    fn excuse(&mut self, excuses: &Arc<Excuses>) {
+        self.trimmed.excuse(excuses);
+    }
+
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
         self.trimmed.observe(seen);
         match seen {

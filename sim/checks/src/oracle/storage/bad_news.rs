@@ -81,7 +81,7 @@ impl Reports {
                 format!("{name} is damaged"),
             ),
             BadNews::UnreadableLog(name) => (
-                excuses.explains_unreadable_log(node, audit.node.incarnation()),
+                excuses.explains_unreadable_log(node, audit.node.incarnation(), &name.to_string()),
                 format!("{name} cannot be read"),
             ),
             BadNews::UnopenedLog(name) => (

@@ -92,6 +92,7 @@ impl CutInSilence {
 impl Oracle for CutInSilence {
     fn excuse(&mut self, excuses: &Arc<Excuses>) {
         self.leaders.excuse(excuses);
+        self.trimmed.excuse(excuses);
         self.excuses = excuses.clone();
     }
 
@@ -153,15 +154,8 @@ impl Oracle for CutInSilence {
                     .max()
                     .unwrap_or(Offset::ZERO);
 
-                // after retention a partial batch of a failed append may be all that is left, and a
-                // follower may still have old segments while it restarts at its leader's log start
-                let has_records = batches.iter().any(|batch| batch.next > batch.base);
-                if (!has_records || self.is_cluster) && self.trimmed.is_retained(*tp) {
-                    return Ok(());
-                }
-
                 // deleted records need not be in any file
-                let end = end.max(self.trimmed.requested_below(*tp));
+                let end = end.max(self.trimmed.deletable_below(*tp));
                 self.ends_at(*tp, tick, end).map_err(|_| {
                     format!(
                         "acknowledged records of {tp} are gone from its files, which end at {end}"

@@ -2,7 +2,9 @@
 //! the journal, and every directory entry on the segment's path (KAFKA-3968).
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use crate::excuses::Excuses;
 use crate::observation::Observation;
 use crate::oracle::trimmed::Trimmed;
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
@@ -42,6 +44,10 @@ impl FsyncBeforeAck {
 }
 
 impl Oracle for FsyncBeforeAck {
+    fn excuse(&mut self, excuses: &Arc<Excuses>) {
+        self.trimmed.excuse(excuses);
+    }
+
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         self.trimmed.observe(seen);
         match seen {

@@ -149,14 +149,13 @@ fn check_incomplete(
 
 impl Oracle for LeaderEpochs {
     fn excuse(&mut self, excuses: &Arc<Excuses>) {
+        self.trimmed.excuse(excuses);
         self.excuses = excuses.clone();
     }
 
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         self.trimmed.observe(seen);
         match seen {
-            // the current log start is unknown
-            Observation::Epochs { tp, .. } if self.trimmed.is_retained(*tp) => Ok(()),
             Observation::Epochs {
                 tp,
                 known: EpochsKnown::Checkpoint(entries) | EpochsKnown::CheckpointStopped(entries),
@@ -183,7 +182,7 @@ impl Oracle for LeaderEpochs {
                 known,
                 batches,
                 end,
-            } => check(known, batches, *end, self.trimmed.requested_below(*tp))
+            } => check(known, batches, *end, self.trimmed.deletable_below(*tp))
                 .map_err(|problem| format!("{tp}: {problem}")),
             Observation::Log { tp, batches } => {
                 for (offset, reported) in self.reported.get(tp).into_iter().flatten() {

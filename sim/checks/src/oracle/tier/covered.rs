@@ -1,9 +1,12 @@
 //! Whatever a replica no longer has on its disk is in the store, back to the log start
-//! (KAFKA-16890). A leader may raise the start and crash before anybody hears of it, so with
-//! retention this is judged only at rest.
+//! (KAFKA-16890). A leader may raise the start and crash before anybody hears of it, so the records
+//! between its start and that of its successor are judged only at rest.
+
+use std::sync::Arc;
 
 use milena_types::Offset;
 
+use crate::excuses::Excuses;
 use crate::observation::{Observation, TierMode, TieredPartition};
 use crate::oracle::trimmed::Trimmed;
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
@@ -31,6 +34,10 @@ struct Covered {
 }
 
 impl Oracle for Covered {
+    fn excuse(&mut self, excuses: &Arc<Excuses>) {
+        self.trimmed.excuse(excuses);
+    }
+
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         self.trimmed.observe(seen);
         let Observation::Tier(partition) = seen else {
@@ -149,6 +156,10 @@ mod tests {
         assert_eq!(fires_with_retention(&[], state.clone()), ["tier-covered"]);
 
         state.is_at_rest = false;
-        assert!(fires_with_retention(&[], state).is_empty());
+        assert!(fires_with_retention(&[], state.clone()).is_empty());
+
+        // Retention has not come so far.
+        state.stored.clear();
+        assert_eq!(fires_with_retention(&[], state), ["tier-covered"]);
     }
 }

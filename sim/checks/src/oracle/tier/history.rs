@@ -2,10 +2,11 @@
 
 use milena_types::Offset;
 
+use crate::excuses::Circumstance;
 use crate::observation::{
     LocalLog, LocalSegment, Observation, StoredSegment, TierLeader, TierSettings, TieredPartition,
 };
-use crate::oracle::history::{TP, fires_in, plan};
+use crate::oracle::history::{TP, fires_after, fires_in, plan};
 
 /// A correct partition at rest: offsets 0 to 20 are in the store, and those from 20 on a disk.
 pub(super) fn partition() -> TieredPartition {
@@ -53,12 +54,14 @@ pub(super) fn fires(state: TieredPartition) -> Vec<&'static str> {
     fires_in(&plan(), &[Observation::Tier(state)])
 }
 
-/// The same in a topic with retention, after `earlier`.
+/// The same after `earlier`, in a topic whose retention has deleted the records below offset 10.
 pub(super) fn fires_with_retention(
     earlier: &[Observation],
     state: TieredPartition,
 ) -> Vec<&'static str> {
     let mut plan = plan();
     plan.topics[0].config = crate::plan::Args::new().with("retention.bytes", 200);
-    fires_in(&plan, &[earlier, &[Observation::Tier(state)]].concat())
+    let deletion = Circumstance::Starts(TP.to_string(), Offset(10));
+    let history = [earlier, &[Observation::Tier(state)]].concat();
+    fires_after(&plan, &[deletion], &history)
 }
