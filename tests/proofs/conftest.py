@@ -1,6 +1,7 @@
 """Selects proofs by section. A test without the marker `section` is in the section with the name of its folder."""
 
 import pytest
+from harness.progress import Progress
 
 # These need a network of their own. test_commands.py runs them there.
 collect_ignore = ["kubernetes", "dist/test_packages.py"]
@@ -12,12 +13,21 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--from", type=int, metavar="SEED", help="the first seed of the campaigns")
     parser.addoption("--record", action="store_true", help="renew the recordings in tests/data/golden")
     parser.addoption("--list", action="store_true", help="list the sections")
+    parser.addoption("--resume", action="store_true", help="run only the proofs that have not passed yet")
+    parser.addoption("--status", action="store_true", help="show what has passed and what is left, and run nothing")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "section(name, *groups): the names by which `cargo xtask qualify` runs it")
     config.addinivalue_line("markers", "measure: prints figures, and needs a quiet machine")
     config.addinivalue_line("markers", "manual: needs files that cannot be part of this project")
+
+    # Only `cargo xtask qualify` passes --optimised. The runs of pytest that some proofs start must leave the record alone.
+    if not config.getoption("--optimised", False):
+        if config.getoption("--resume", False) or config.getoption("--status", False):
+            raise pytest.UsageError("--resume and --status are options of `cargo xtask qualify`")
+    elif not (config.option.collectonly or config.option.setuponly or config.option.setupplan):
+        config.pluginmanager.register(Progress(config, lambda item: sections_of(item)[0]))
 
 
 def sections_of(item: pytest.Item) -> tuple[str, ...]:

@@ -43,6 +43,8 @@ usage: cargo xtask <tool>
     PLATFORM=DIRECTORY packs the programs in that directory, and compiles nothing
     --only KIND,…      builds only these kinds of packages, such as archive,deb
   qualify [SECTION…]   longer tests and benchmarks; --help lists them, and other options go to pytest
+    --resume           runs only the proofs that have not passed yet; give the other options again
+    --status           shows for each section what has passed and what is left, and runs nothing
     --from SEED        sets the first seed of the campaigns
     --part K/N         runs every Nth proof of correctness, beginning with number K, from 0
     --binaries FOLDER  tests the `milena` and the `sim` in that folder, instead of optimised builds;
