@@ -1,9 +1,12 @@
 //! Tests of the log start offset and of retention: deleted records stay deleted after any crash,
 //! other records stay, and existing readers can continue.
 
-use crate::support::{DIR, SMALL, batch, off_lane};
+use crate::support::{DIR, SMALL, batch, off_lane, runtime};
 use milena_batch::{Batch, BatchBuilder, Compression};
-use milena_log::{Log, LogConfig, LogError, LogView, ReadError, RecoveryPoints, Retention};
+use milena_log::names::HIGH_WATERMARKS;
+use milena_log::{
+    Log, LogConfig, LogError, LogView, OffsetCheckpoint, ReadError, RecoveryPoints, Retention,
+};
 use milena_runtime::Disk;
 use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, LogStartOffset, Offset, Timestamp, Uuid};
 use milena_world::{CrashDisk, block_on};
@@ -645,6 +648,36 @@ fn a_crash_during_deletion_leaves_the_old_log_or_nothing_of_it() {
     }
 
     assert!(old > 5 && new > 20, "{old} {new}");
+}
+
+#[test]
+fn the_folder_of_a_deleted_log_stays_while_the_high_watermarks_name_it() {
+    use milena_log::deletion::survey;
+    let config = LogConfig {
+        file_delete_delay_ms: 0,
+        ..SMALL
+    };
+
+    for is_written in [false, true] {
+        let shop = shop(1, 7, config);
+        let runtime = runtime();
+        let loading = OffsetCheckpoint::load(&runtime, &shop.mounted, HIGH_WATERMARKS, "");
+        let high_watermarks = block_on(loading).unwrap();
+        let queue = shop.points.deletion_queue();
+        queue.keep_folders_named_in(&high_watermarks);
+        high_watermarks.set(DIR, Offset(28));
+        block_on(high_watermarks.flush()).unwrap();
+
+        high_watermarks.forget(DIR);
+        block_on(shop.log.delete(ANOTHER)).unwrap();
+        if is_written {
+            block_on(high_watermarks.flush()).unwrap();
+        }
+        block_on(queue.remove_due());
+
+        let left = block_on(survey(&shop.mounted)).unwrap();
+        assert_eq!(left.is_empty(), is_written, "{left:?}");
+    }
 }
 
 #[test]

@@ -75,7 +75,7 @@ impl ReplicaMetadata {
 
     /// Whether other replicas would truncate their logs if this one had lost its own unnoticed.
     pub(crate) fn could_lead_others(&self) -> bool {
-        self.has_other_replicas && self.is_eligible
+        self.has_other_replicas && (self.is_eligible || self.is_last_resort)
     }
 }
 

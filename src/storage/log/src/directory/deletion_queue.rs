@@ -2,12 +2,13 @@
 //! `.deleted` and `-delete` names before. The queue is in memory only: the next start finds the
 //! remaining ones by their names. Anything without such a name is never removed.
 //!
-//! The empty folder of a deleted log stays until the journal has freed the log's entries. After a crash,
-//! it tells the replay that the log was not taken away by hand (`journal_progress`).
+//! The empty folder of a deleted log stays until the journal has freed the log's entries
+//! (`journal_progress`), and the checkpoint of high watermarks no longer names the log. After a crash, it
+//! tells the start that the log was not taken away by hand.
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use milena_probe::{always, reachable};
@@ -15,10 +16,11 @@ use milena_runtime::{Clock, Disk, EntryKind, Open, Runtime, Shared, Signal, io, 
 use milena_types::Instant;
 
 use super::journal_progress::JournalProgress;
+use crate::OffsetCheckpoint;
 use crate::names::{DELETED_SUFFIX, is_deleted_dir, join};
 
-/// How often a folder that waits for the journal is looked at again.
-const JOURNAL_WAIT: Duration = Duration::from_secs(1);
+/// How often a folder that must stay is looked at again.
+const FOLDER_WAIT: Duration = Duration::from_secs(1);
 
 /// A file or directory that will be removed.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -44,6 +46,7 @@ pub struct DeletionQueue {
     /// Raised when a deletion is queued.
     queued: Arc<Signal>,
     journal: Arc<JournalProgress>,
+    high_watermarks: Arc<OnceLock<OffsetCheckpoint>>,
 }
 
 struct Queued {
@@ -76,7 +79,27 @@ impl DeletionQueue {
             state: rt.shared(State::default()),
             queued: Arc::default(),
             journal: Arc::default(),
+            high_watermarks: Arc::default(),
         }
+    }
+
+    /// Keeps the folder of each deleted log until the file of `high_watermarks` is written without that
+    /// log. Otherwise a start would take a new topic of the same name for one that has lost its log.
+    pub fn keep_folders_named_in(&self, high_watermarks: &OffsetCheckpoint) {
+        let is_first = self.high_watermarks.set(high_watermarks.clone()).is_ok();
+        always!(is_first, "a log directory has one such checkpoint");
+    }
+
+    /// Whether `queued` is a folder that must stay for now, without its files.
+    fn keeps_folder(&self, queued: &Queued) -> bool {
+        let Deletion::Directory(path) = &queued.what else {
+            return false;
+        };
+
+        let is_in_journal = self.journal.freed() < queued.journaled_below;
+        let (log, _) = path.rsplit_once('.').unwrap_or_default();
+        let checkpoint = self.high_watermarks.get();
+        is_in_journal || checkpoint.is_some_and(|checkpoint| checkpoint.may_still_name(log))
     }
 
     pub(crate) fn journal(&self) -> &JournalProgress {
@@ -184,13 +207,12 @@ impl DeletionQueue {
         let mut removed = 0;
         while let Some(queued) = self.pop_due(pace) {
             let what = &queued.what;
-            let is_in_journal = self.journal.freed() < queued.journaled_below;
-            let keeps_folder = is_in_journal && matches!(what, Deletion::Directory(_));
+            let keeps_folder = self.keeps_folder(&queued);
 
             match remove(&self.disk, what, pace, keeps_folder).await {
                 Ok(()) if keeps_folder => {
-                    reachable!("log: a deleted folder waited for the journal");
-                    self.add(queued, JOURNAL_WAIT);
+                    reachable!("log: a deleted folder waited for the journal or a checkpoint");
+                    self.add(queued, FOLDER_WAIT);
                 }
                 Ok(()) => removed += 1,
                 Err(error) => {

@@ -162,6 +162,12 @@ impl OffsetCheckpoint {
         Ok(())
     }
 
+    /// Whether the log in `dir` was removed, and the file may still have it.
+    pub(crate) fn may_still_name(&self, dir: &str) -> bool {
+        self.state
+            .with_now(|state| state.forgotten.contains_key(dir))
+    }
+
     /// Removes all logs except those in `dirs`, and returns them. Durable after the next
     /// [`OffsetCheckpoint::flush`].
     pub fn retain_only(&self, dirs: &BTreeSet<String>) -> Vec<String> {
