@@ -135,6 +135,11 @@ pub enum Event {
     BrokersChanged(Arc<ActiveBrokers>),
     /// Check for followers that lag. Must be sent a few times per `replica.lag.time.max.ms`.
     CheckFollowerLag,
+    /// This leader is sick, and has long waited to hand over. It can once the ISR has these records.
+    HandoverIsStuck {
+        /// The end of the records.
+        end: Offset,
+    },
     /// The topic settings changed.
     ConfigChanged(ReplicaConfig),
 }

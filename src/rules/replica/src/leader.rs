@@ -310,6 +310,20 @@ impl Leader {
         before < fetch.log_start
     }
 
+    /// Forgets the progress of the members of the ISR whose logs end below `end`, so that they lag.
+    pub(crate) fn forget_members_below(&mut self, end: Offset) {
+        for (replica, follower) in &mut self.followers {
+            let has_records = follower.log_end.is_some_and(|own| own.offset() >= end);
+            if !has_records && self.leadership.isr.contains(replica) {
+                sometimes!("a sick leader gave up on a follower that held up its handover");
+                *follower = Follower {
+                    log_start: follower.log_start,
+                    ..Follower::new(None)
+                };
+            }
+        }
+    }
+
     /// All replicas except this node.
     pub(crate) fn followers(&self) -> impl Iterator<Item = (NodeId, &Follower)> {
         self.followers

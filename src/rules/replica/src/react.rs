@@ -273,6 +273,21 @@ impl Replica {
         }
     }
 
+    /// One follower behind a broken link would keep a sick leader in charge for the whole limit on lag.
+    /// So it counts as lagging now, if the others have the records and are enough to commit them.
+    fn give_up_on_followers(&mut self, end: Offset, now: Instant, actions: &mut Vec<Action>) {
+        let successors = self.in_sync_at(end).len();
+        let are_enough = successors + 1 >= self.config.min_insync_replicas as usize;
+        if successors == 0 || !are_enough {
+            return;
+        }
+
+        if let Some(leader) = self.leader_mut() {
+            leader.forget_members_below(end);
+        }
+        self.check_follower_lag(now, actions);
+    }
+
     fn propose(&mut self, isr: Vec<NodeId>, actions: &mut Vec<Action>) {
         let node = self.node;
         let active = self.active.clone();
@@ -472,6 +487,7 @@ impl React for Replica {
                     "a leader commits all that its replicas have reached"
                 );
             }
+            Event::HandoverIsStuck { end } => self.give_up_on_followers(end, now, actions),
             Event::ConfigChanged(config) => self.config_changed(config, now, actions),
         }
 

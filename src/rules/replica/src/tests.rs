@@ -908,3 +908,26 @@ fn a_sidelined_follower_is_not_waited_for_unless_the_isr_needs_it() {
         assert_eq!(replica.high_watermark() == watermark(3), is_needed);
     }
 }
+
+#[test]
+fn a_follower_that_holds_up_a_handover_leaves_if_the_others_are_enough() {
+    let proposal = |min_insync_replicas, second_end| {
+        let config = ReplicaConfig {
+            min_insync_replicas,
+            ..CONFIG
+        };
+        let mut replica = opened(config, 5, 0);
+        let all = leadership(1, 1, &[1, 2, 3], &[1, 2, 3]);
+        send(&mut replica, Event::BecomeLeader(all));
+        send(&mut replica, fetched(2, second_end));
+        send(&mut replica, fetched(3, 2));
+
+        let actions = send(&mut replica, Event::HandoverIsStuck { end: Offset(5) });
+        let isr = proposed_isr(&actions)?;
+        Some(Vec::from_iter(isr.into_iter().map(|(member, _)| member)))
+    };
+
+    assert_eq!(proposal(2, 5), Some(vec![1, 2]));
+    assert_eq!(proposal(3, 5), None, "writes would be refused");
+    assert_eq!(proposal(1, 4), None, "no follower could take over");
+}

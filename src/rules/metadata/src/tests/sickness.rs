@@ -269,6 +269,28 @@ fn a_slow_replica_joins_an_isr_that_needs_it_and_leaves_when_another_is_back() {
 }
 
 #[test]
+fn a_slow_replica_takes_the_place_of_one_that_its_successor_does_not_reach() {
+    let mut world = World::of_three();
+    world.live(2, [SLOW, Well, Well]);
+    assert_eq!(world.leader_and_isr(), (2, vec![2, 3]));
+
+    let cut = [SLOW, CannotReach(&[3]), CannotReach(&[2])];
+    world.live(3, cut);
+    assert_eq!(world.leader_and_isr(), (2, vec![2, 3]));
+    assert_eq!(world.set_isr("t", &[1, 2, 3]), 0);
+    world.live(2, cut);
+    assert_eq!(world.leader_and_isr(), (2, vec![1, 2]));
+}
+
+#[test]
+fn a_slow_leader_hands_nothing_to_followers_that_do_not_reach_each_other() {
+    let mut world = World::of_three();
+    world.live(3, [Well, CannotReach(&[3]), CannotReach(&[2])]);
+    world.live(3, [SLOW, CannotReach(&[3]), CannotReach(&[2])]);
+    assert_eq!(world.leader_and_isr(), (1, vec![1, 2, 3]));
+}
+
+#[test]
 fn a_replica_on_probation_takes_the_place_of_a_leader_that_has_stopped() {
     let mut world = World::of_three();
     world.live(1, [Well, Well, Full]);

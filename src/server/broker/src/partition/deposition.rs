@@ -107,6 +107,15 @@ impl Partition {
         answer
     }
 
+    /// Lets the followers leave the ISR that keep [`Partition::has_passed_on`] false, if it can do
+    /// without them.
+    pub(crate) fn give_up_on_followers(&self, end: Offset) {
+        self.state.with_now(|state| {
+            let end = end.max(state.handover.inherited_end);
+            self.react(state, Event::HandoverIsStuck { end });
+        });
+    }
+
     /// Lets the waiting produces ask for their answers again.
     pub(crate) fn review_produces(&self) {
         self.state.with_now(|state| state.produces.wake_all());

@@ -1,7 +1,8 @@
 //! A sick leader's part in a handover, which must cost no acknowledged record.
 //!
 //! 1. The controller asks for a partition. The leader serves on until the followers have the records
-//!    that it has inherited, or acknowledged alone so far. Behind a broken link they never do.
+//!    that it has inherited, or acknowledged alone so far. A follower that holds up the others leaves
+//!    the ISR. If all are behind broken links, the leader stays.
 //! 2. It *holds* the partition: a produce with `acks=1` waits for the followers too.
 //! 3. Once the followers also have what it has acknowledged in between, it says that it is ready.
 //!    From then on it may be replaced at any time, so only the controller can end the hold.
@@ -20,6 +21,8 @@ use crate::snapshot::Snapshot;
 
 /// For how long producers with `acks=1` wait for a handover that does not get ready.
 const HOLD_MAX: Duration = Duration::from_secs(2);
+/// For how long one follower may hold up a handover that the others are ready for.
+const FOLLOWER_DELAY_MAX: Duration = Duration::from_secs(4);
 
 /// The handovers that the controller has asked this broker for.
 pub(super) struct Handovers {
@@ -33,6 +36,7 @@ struct Attempt {
     held_since: Option<Instant>,
     /// The followers need the records below this offset.
     awaited: Offset,
+    awaited_since: Instant,
 }
 
 impl Handovers {
@@ -57,6 +61,7 @@ impl Handovers {
                     asked_at: now,
                     held_since: None,
                     awaited: lone_end(snapshot, id),
+                    awaited_since: now,
                 });
                 attempt.handover.claim = handover.claim;
                 attempt.handover.request = handover.request;
@@ -109,10 +114,16 @@ impl Handovers {
             self.holds.set(id, true);
             attempt.held_since = Some(now);
             attempt.awaited = lone_end(snapshot, id);
+            attempt.awaited_since = now;
         }
 
         let Some(held_since) = attempt.held_since else {
             sometimes!("a sick leader kept a partition with records that only it had");
+            if now.since(attempt.awaited_since) > FOLLOWER_DELAY_MAX
+                && let Some(partition) = snapshot.open_partition(id)
+            {
+                partition.give_up_on_followers(attempt.awaited);
+            }
             return;
         };
 
