@@ -35,6 +35,7 @@ pub struct Excuses {
     /// The partitions that have got a leader from outside their ISR and ELR.
     elected_uncleanly: BTreeSet<String>,
     has_had_two_leaders: bool,
+    is_unregistration_asked: bool,
     /// The nodes on which a fault has broken an invariant of a replica.
     with_stopped_replicas: BTreeSet<u16>,
     /// The nodes and processes in which a fault has broken an invariant of the metadata log.
@@ -54,6 +55,8 @@ pub enum Circumstance {
     ElectedUncleanly(String),
     /// A broker still leads a partition that the controller has given to another one.
     TwoLeaders,
+    /// An operator asks to unregister a broker, whose replicas then stop being eligible.
+    UnregistrationAsked,
     /// A fault breaks an invariant of a replica on this node, which then stops until a restart.
     StoppedReplica(u16),
     /// A fault breaks an invariant of the metadata log in this process of this node, which then ends.
@@ -89,6 +92,7 @@ impl Excuses {
             is_unclean_election_asked: false,
             elected_uncleanly: BTreeSet::new(),
             has_had_two_leaders: false,
+            is_unregistration_asked: false,
             with_stopped_replicas: BTreeSet::new(),
             with_broken_metadata_logs: BTreeSet::new(),
             kept: BTreeMap::new(),
@@ -109,6 +113,7 @@ impl Excuses {
             Circumstance::UncleanElectionAsked => self.is_unclean_election_asked = true,
             Circumstance::ElectedUncleanly(name) => _ = self.elected_uncleanly.insert(name),
             Circumstance::TwoLeaders => self.has_had_two_leaders = true,
+            Circumstance::UnregistrationAsked => self.is_unregistration_asked = true,
             Circumstance::StoppedReplica(node) => _ = self.with_stopped_replicas.insert(node),
             Circumstance::BrokenMetadataLog(node, process) => {
                 self.with_broken_metadata_logs.insert((node, process));
@@ -126,6 +131,7 @@ impl Excuses {
             Circumstance::UncleanElectionAsked => self.is_unclean_election_asked,
             Circumstance::ElectedUncleanly(name) => self.elected_uncleanly.contains(name),
             Circumstance::TwoLeaders => self.has_had_two_leaders,
+            Circumstance::UnregistrationAsked => self.is_unregistration_asked,
             Circumstance::StoppedReplica(node) => self.with_stopped_replicas.contains(node),
             Circumstance::BrokenMetadataLog(node, process) => {
                 self.with_broken_metadata_logs.contains(&(*node, *process))
@@ -247,13 +253,21 @@ impl Excuses {
     /// Whether the partition `tp` of the plan may have lost committed records.
     pub fn may_have_lost(&self, tp: PlanPartition) -> bool {
         if !self.plan.may_lose_records(tp.topic) {
-            return false;
+            return self.may_lack_eligible_replica()
+                && self.is_unclean_election_asked
+                && self.elected_uncleanly.contains(&tp.to_string());
         }
 
         let name = tp.to_string();
         let is_durable = self.plan.topics.get(usize::from(tp.topic));
         let is_durable = is_durable.is_none_or(|topic| topic.is_durable());
         self.elected_uncleanly.contains(&name) || (!is_durable && self.has_lost_unsynced(&name))
+    }
+
+    /// Whether even a partition that promises to lose nothing may have no eligible replica left: one has
+    /// lost its data, and an operator has unregistered another.
+    pub fn may_lack_eligible_replica(&self) -> bool {
+        self.is_unregistration_asked && self.has_destroyed_data()
     }
 
     /// The offset below which retention has deleted records of `tp` on some replica.
@@ -802,6 +816,20 @@ mod tests {
 
         strike(&mut excuses, 0, corrupted("__cluster_metadata-0/0.log"));
         assert!(excuses.explains_end(0, 2, GaveUp::Starting));
+    }
+
+    #[test]
+    fn an_unregistration_beside_a_lost_disk_excuses_only_an_election_by_the_operator() {
+        let mut excuses = planned(3, "topic\nfault at_us=1 kind=replaced-disk down_us=1");
+        excuses.add(Circumstance::UnregistrationAsked);
+        assert!(!excuses.may_lack_eligible_replica());
+
+        strike(&mut excuses, 0, of_disk(DiskHarm::Replaced));
+        excuses.add(Circumstance::ElectedUncleanly(T0.to_string()));
+        assert!(excuses.may_lack_eligible_replica() && !excuses.may_have_lost(T0));
+
+        excuses.add(Circumstance::UncleanElectionAsked);
+        assert!(excuses.may_have_lost(T0));
     }
 
     #[test]

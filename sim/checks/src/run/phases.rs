@@ -516,9 +516,15 @@ async fn elect_uncleanly(context: &RunContext, plan: &Plan) -> Result<(), String
         leaderless = context.cluster.new_leaderless_partitions().await;
     }
 
+    let excuses = context.cluster.excuses.now();
+    let is_beyond_election = |tp: &PlanPartition| {
+        let partition = metadata.partition(&tp.topic_name(), tp.index());
+        let has_no_eligible = partition.is_some_and(|one| one.isr.is_empty() && one.elr.is_empty());
+        has_no_eligible && excuses.may_lack_eligible_replica()
+    };
     let lossy = plan
         .partitions()
-        .filter(|tp| plan.may_lose_records(tp.topic));
+        .filter(|tp| plan.may_lose_records(tp.topic) || is_beyond_election(tp));
     for tp in lossy.chain(leaderless) {
         let named = [TopicPartition {
             topic: tp.topic(),

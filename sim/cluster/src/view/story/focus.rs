@@ -31,6 +31,13 @@ impl Focus {
         let is_failure = |known: &Known| matches!(known, Known::World(WorldFact::Failed));
         if let Some(failure) = recording.known.iter().rposition(is_failure) {
             focus.take_failure(recording, drafts, failure);
+
+            // A timeout names no partition, but one that is stuck at the end is likely to be its cause.
+            if focus.subjects.is_empty() {
+                let stuck = drafts.iter().filter(|draft| draft.kind == "stuck");
+                let subjects = stuck.flat_map(|draft| draft.subjects.iter().cloned());
+                focus.subjects.extend(subjects);
+            }
         }
 
         // A loss may be noticed long after it has happened.
