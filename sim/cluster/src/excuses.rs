@@ -35,7 +35,9 @@ pub struct Excuses {
     /// The partitions that have got a leader from outside their ISR and ELR.
     elected_uncleanly: BTreeSet<String>,
     has_had_two_leaders: bool,
-    is_unregistration_asked: bool,
+    has_unregistered_broker: bool,
+    /// The partitions without an eligible replica for which the operator has asked for any leader.
+    given_up: BTreeSet<String>,
     /// The nodes on which a fault has broken an invariant of a replica.
     with_stopped_replicas: BTreeSet<u16>,
     /// The nodes and processes in which a fault has broken an invariant of the metadata log.
@@ -55,8 +57,10 @@ pub enum Circumstance {
     ElectedUncleanly(String),
     /// A broker still leads a partition that the controller has given to another one.
     TwoLeaders,
-    /// An operator asks to unregister a broker, whose replicas then stop being eligible.
-    UnregistrationAsked,
+    /// The controller unregisters a broker, whose replicas then stop being eligible.
+    Unregistered,
+    /// This partition has no eligible replica after that, and the operator asks for any leader.
+    GivenUp(String),
     /// A fault breaks an invariant of a replica on this node, which then stops until a restart.
     StoppedReplica(u16),
     /// A fault breaks an invariant of the metadata log in this process of this node, which then ends.
@@ -92,7 +96,8 @@ impl Excuses {
             is_unclean_election_asked: false,
             elected_uncleanly: BTreeSet::new(),
             has_had_two_leaders: false,
-            is_unregistration_asked: false,
+            has_unregistered_broker: false,
+            given_up: BTreeSet::new(),
             with_stopped_replicas: BTreeSet::new(),
             with_broken_metadata_logs: BTreeSet::new(),
             kept: BTreeMap::new(),
@@ -113,7 +118,8 @@ impl Excuses {
             Circumstance::UncleanElectionAsked => self.is_unclean_election_asked = true,
             Circumstance::ElectedUncleanly(name) => _ = self.elected_uncleanly.insert(name),
             Circumstance::TwoLeaders => self.has_had_two_leaders = true,
-            Circumstance::UnregistrationAsked => self.is_unregistration_asked = true,
+            Circumstance::Unregistered => self.has_unregistered_broker = true,
+            Circumstance::GivenUp(name) => _ = self.given_up.insert(name),
             Circumstance::StoppedReplica(node) => _ = self.with_stopped_replicas.insert(node),
             Circumstance::BrokenMetadataLog(node, process) => {
                 self.with_broken_metadata_logs.insert((node, process));
@@ -131,7 +137,8 @@ impl Excuses {
             Circumstance::UncleanElectionAsked => self.is_unclean_election_asked,
             Circumstance::ElectedUncleanly(name) => self.elected_uncleanly.contains(name),
             Circumstance::TwoLeaders => self.has_had_two_leaders,
-            Circumstance::UnregistrationAsked => self.is_unregistration_asked,
+            Circumstance::Unregistered => self.has_unregistered_broker,
+            Circumstance::GivenUp(name) => self.given_up.contains(name),
             Circumstance::StoppedReplica(node) => self.with_stopped_replicas.contains(node),
             Circumstance::BrokenMetadataLog(node, process) => {
                 self.with_broken_metadata_logs.contains(&(*node, *process))
@@ -252,22 +259,20 @@ impl Excuses {
 
     /// Whether the partition `tp` of the plan may have lost committed records.
     pub fn may_have_lost(&self, tp: PlanPartition) -> bool {
+        let name = tp.to_string();
         if !self.plan.may_lose_records(tp.topic) {
-            return self.may_lack_eligible_replica()
-                && self.is_unclean_election_asked
-                && self.elected_uncleanly.contains(&tp.to_string());
+            return self.given_up.contains(&name) && self.elected_uncleanly.contains(&name);
         }
 
-        let name = tp.to_string();
         let is_durable = self.plan.topics.get(usize::from(tp.topic));
         let is_durable = is_durable.is_none_or(|topic| topic.is_durable());
         self.elected_uncleanly.contains(&name) || (!is_durable && self.has_lost_unsynced(&name))
     }
 
-    /// Whether even a partition that promises to lose nothing may have no eligible replica left: one has
-    /// lost its data, and an operator has unregistered another.
-    pub fn may_lack_eligible_replica(&self) -> bool {
-        self.is_unregistration_asked && self.has_destroyed_data()
+    /// Whether `tp` may have no eligible replica left, even if it promises to lose nothing: one has lost
+    /// its data, and an operator has unregistered another.
+    pub fn may_lack_eligible_replica(&self, tp: PlanPartition) -> bool {
+        self.has_unregistered_broker && self.has_destroyed_data_of(&tp.to_string())
     }
 
     /// The offset below which retention has deleted records of `tp` on some replica.
@@ -821,14 +826,14 @@ mod tests {
     #[test]
     fn an_unregistration_beside_a_lost_disk_excuses_only_an_election_by_the_operator() {
         let mut excuses = planned(3, "topic\nfault at_us=1 kind=replaced-disk down_us=1");
-        excuses.add(Circumstance::UnregistrationAsked);
-        assert!(!excuses.may_lack_eligible_replica());
+        excuses.add(Circumstance::Unregistered);
+        assert!(!excuses.may_lack_eligible_replica(T0));
 
         strike(&mut excuses, 0, of_disk(DiskHarm::Replaced));
         excuses.add(Circumstance::ElectedUncleanly(T0.to_string()));
-        assert!(excuses.may_lack_eligible_replica() && !excuses.may_have_lost(T0));
+        assert!(excuses.may_lack_eligible_replica(T0) && !excuses.may_have_lost(T0));
 
-        excuses.add(Circumstance::UncleanElectionAsked);
+        excuses.add(Circumstance::GivenUp(T0.to_string()));
         assert!(excuses.may_have_lost(T0));
     }
 

@@ -353,7 +353,7 @@ impl State {
         }
         self.turns.audit(audit);
 
-        self.note_unclean_elections(audit);
+        self.note_decisions(audit);
         if let Some((log, LogStep::Starts(start))) = audit.of::<Log, LogStep>() {
             self.note(Circumstance::Starts(log_in(log.dir()).to_owned(), *start));
         }
@@ -441,8 +441,9 @@ impl State {
         }
     }
 
-    /// Reads the elections as they are appended to the metadata log, before any broker acts on them.
-    fn note_unclean_elections(&self, audit: &Audit) -> Option<()> {
+    /// Reads elections and unregistrations as they are appended to the metadata log, before any broker
+    /// acts on them.
+    fn note_decisions(&self, audit: &Audit) -> Option<()> {
         let (log, LogStep::Appends(pieces)) = audit.of::<Log, LogStep>()? else {
             return None;
         };
@@ -453,6 +454,9 @@ impl State {
         let batches = batches_in(pieces).filter(|batch| !batch.header.attributes.is_control());
         for record in batches.flat_map(|batch| records_in(&batch)) {
             let decoded = MetadataRecord::decode(record.value.unwrap_or_default());
+            if let Ok(MetadataRecord::UnregisterBroker(_)) = decoded {
+                self.note(Circumstance::Unregistered);
+            }
             if let Ok(MetadataRecord::PartitionChange(change)) = decoded
                 && change.leader_recovery_state == RECOVERING
                 && let Some(name) = self.model.name_of(TopicIdPartition {

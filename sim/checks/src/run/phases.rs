@@ -31,6 +31,7 @@ use super::transactions::{check_transactions, transactions_end};
 use super::wait::{POLL_INTERVAL, TIMEOUT, in_time, last_client, until};
 use crate::cluster::Cluster;
 use crate::cluster::log_files::have_equal_ends;
+use crate::excuses::Circumstance;
 use crate::fault::process::sickness;
 use crate::observation::Observation;
 use crate::oracle::Judge;
@@ -516,16 +517,20 @@ async fn elect_uncleanly(context: &RunContext, plan: &Plan) -> Result<(), String
         leaderless = context.cluster.new_leaderless_partitions().await;
     }
 
-    let excuses = context.cluster.excuses.now();
-    let is_beyond_election = |tp: &PlanPartition| {
+    let excuses = &context.cluster.excuses;
+    let mut lossy = Vec::new();
+    for tp in plan.partitions() {
         let partition = metadata.partition(&tp.topic_name(), tp.index());
         let has_no_eligible = partition.is_some_and(|one| one.isr.is_empty() && one.elr.is_empty());
-        has_no_eligible && excuses.may_lack_eligible_replica()
-    };
-    let lossy = plan
-        .partitions()
-        .filter(|tp| plan.may_lose_records(tp.topic) || is_beyond_election(tp));
-    for tp in lossy.chain(leaderless) {
+        if plan.may_lose_records(tp.topic) {
+            lossy.push(tp);
+        } else if has_no_eligible && excuses.now().may_lack_eligible_replica(tp) {
+            excuses.note(Circumstance::GivenUp(tp.to_string()));
+            lossy.push(tp);
+        }
+    }
+
+    for tp in lossy.into_iter().chain(leaderless) {
         let named = [TopicPartition {
             topic: tp.topic(),
             partition: tp.index(),

@@ -139,6 +139,8 @@ pub enum Event {
     HandoverIsStuck {
         /// The end of the records.
         end: Offset,
+        /// A follower that lacks them has stopped if its log has not grown for so long.
+        patience: Duration,
     },
     /// The topic settings changed.
     ConfigChanged(ReplicaConfig),

@@ -47,6 +47,8 @@ pub(crate) struct Follower {
     catch_up_target: Option<(LogEndOffset, Instant)>,
     /// When it last had the whole log of the leader; `None` if not in this epoch.
     caught_up_at: Option<Instant>,
+    /// When a fetch last showed that its log had grown.
+    advanced_at: Option<Instant>,
 }
 
 impl Follower {
@@ -57,6 +59,7 @@ impl Follower {
             broker_epoch: UNKNOWN,
             catch_up_target: None,
             caught_up_at,
+            advanced_at: None,
         }
     }
 
@@ -77,6 +80,10 @@ impl Follower {
             .is_some_and(|(end, _)| is_syncing_up_to(end))
         {
             self.catch_up_target = Some((leader_end, now));
+        }
+
+        if self.log_end < Some(fetch.log_end) {
+            self.advanced_at = Some(now);
         }
 
         self.caught_up_at = self.caught_up_at.max(caught_up);
@@ -310,11 +317,20 @@ impl Leader {
         before < fetch.log_start
     }
 
-    /// Forgets the progress of the members of the ISR whose logs end below `end`, so that they lag.
-    pub(crate) fn forget_members_below(&mut self, end: Offset) {
+    /// Forgets the progress of the members of the ISR whose logs end below `end`, and have not grown
+    /// within `patience`. From then on they count as lagging.
+    pub(crate) fn forget_members_stuck_below(
+        &mut self,
+        end: Offset,
+        patience: Duration,
+        now: Instant,
+    ) {
         for (replica, follower) in &mut self.followers {
             let has_records = follower.log_end.is_some_and(|own| own.offset() >= end);
-            if !has_records && self.leadership.isr.contains(replica) {
+            let is_busy = follower
+                .advanced_at
+                .is_some_and(|at| now <= at.after(patience));
+            if !has_records && !is_busy && self.leadership.isr.contains(replica) {
                 sometimes!("a sick leader gave up on a follower that held up its handover");
                 *follower = Follower {
                     log_start: follower.log_start,

@@ -2,6 +2,7 @@
 //! leader epoch never falls.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use milena_machine::{Now, React};
 use milena_probe::{always, audit, expensive, sometimes, verify};
@@ -275,7 +276,13 @@ impl Replica {
 
     /// One follower behind a broken link would keep a sick leader in charge for the whole limit on lag.
     /// So it counts as lagging now, if the others have the records and are enough to commit them.
-    fn give_up_on_followers(&mut self, end: Offset, now: Instant, actions: &mut Vec<Action>) {
+    fn give_up_on_followers(
+        &mut self,
+        end: Offset,
+        patience: Duration,
+        now: Instant,
+        actions: &mut Vec<Action>,
+    ) {
         let successors = self.in_sync_at(end).len();
         let are_enough = successors + 1 >= self.config.min_insync_replicas as usize;
         if successors == 0 || !are_enough {
@@ -283,7 +290,7 @@ impl Replica {
         }
 
         if let Some(leader) = self.leader_mut() {
-            leader.forget_members_below(end);
+            leader.forget_members_stuck_below(end, patience, now);
         }
         self.check_follower_lag(now, actions);
     }
@@ -487,7 +494,9 @@ impl React for Replica {
                     "a leader commits all that its replicas have reached"
                 );
             }
-            Event::HandoverIsStuck { end } => self.give_up_on_followers(end, now, actions),
+            Event::HandoverIsStuck { end, patience } => {
+                self.give_up_on_followers(end, patience, now, actions);
+            }
             Event::ConfigChanged(config) => self.config_changed(config, now, actions),
         }
 

@@ -911,7 +911,7 @@ fn a_sidelined_follower_is_not_waited_for_unless_the_isr_needs_it() {
 
 #[test]
 fn a_follower_that_holds_up_a_handover_leaves_if_the_others_are_enough() {
-    let proposal = |min_insync_replicas, second_end| {
+    let proposal = |min_insync_replicas, second_end, seconds_later| {
         let config = ReplicaConfig {
             min_insync_replicas,
             ..CONFIG
@@ -922,12 +922,20 @@ fn a_follower_that_holds_up_a_handover_leaves_if_the_others_are_enough() {
         send(&mut replica, fetched(2, second_end));
         send(&mut replica, fetched(3, 2));
 
-        let actions = send(&mut replica, Event::HandoverIsStuck { end: Offset(5) });
+        let stuck = Event::HandoverIsStuck {
+            end: Offset(5),
+            patience: Duration::from_secs(4),
+        };
+        let monotonic = NOW.monotonic.after(Duration::from_secs(seconds_later));
+        let mut actions = Vec::new();
+        replica.on_event(stuck, Now { monotonic, ..NOW }, &mut actions);
+
         let isr = proposed_isr(&actions)?;
         Some(Vec::from_iter(isr.into_iter().map(|(member, _)| member)))
     };
 
-    assert_eq!(proposal(2, 5), Some(vec![1, 2]));
-    assert_eq!(proposal(3, 5), None, "writes would be refused");
-    assert_eq!(proposal(1, 4), None, "no follower could take over");
+    assert_eq!(proposal(2, 5, 5), Some(vec![1, 2]));
+    assert_eq!(proposal(2, 5, 3), None, "the follower is only busy");
+    assert_eq!(proposal(3, 5, 5), None, "writes would be refused");
+    assert_eq!(proposal(1, 4, 5), None, "no follower could take over");
 }

@@ -25,10 +25,11 @@ pub(crate) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(OneOwner {
         owners: BTreeMap::new(),
         removed: BTreeSet::new(),
+        may_be_removed: plan.offsets_expire() || plan.mixes_protocols(),
     })
 }
 
@@ -38,6 +39,8 @@ pub(super) struct OneOwner {
     /// The groups that a coordinator has deleted, or given another protocol. Their generations may
     /// have started again.
     removed: BTreeSet<String>,
+    /// In other plans no group has a reason for that.
+    may_be_removed: bool,
 }
 
 /// The group that `record` removes, if it is the tombstone of one.
@@ -84,7 +87,7 @@ impl Oracle for OneOwner {
             return Ok(());
         };
 
-        if self.removed.contains(&Plan::group_id(id.group)) {
+        if self.may_be_removed && self.removed.contains(&Plan::group_id(id.group)) {
             return Ok(());
         }
 

@@ -8,7 +8,6 @@ use milena_rpc::RpcConfig;
 use milena_wire::messages::unregister_broker_request::UnregisterBrokerRequest;
 
 use crate::cluster::Cluster;
-use crate::excuses::Circumstance;
 use crate::fault::impact::Impact;
 use crate::fault::{Chance, Family, Kind, Target};
 use crate::plan::{Args, DataLoss, PORT};
@@ -55,8 +54,6 @@ async fn unregister(cluster: Cluster) {
         return;
     };
 
-    // The request may take effect much later, when the ISRs are smaller.
-    cluster.excuses.note(Circumstance::UnregistrationAsked);
     let request = UnregisterBrokerRequest {
         broker_id: cluster.node_id().get(),
         ..Default::default()

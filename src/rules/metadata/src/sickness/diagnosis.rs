@@ -93,39 +93,7 @@ pub(super) fn diagnose(reports: &Reports, now: Instant) -> Vec<Sidelined> {
             });
         }
     }
-
-    let ends = ends_beside_slow_disk(reports, &sick);
-    sick.extend(ends.into_iter().map(|broker| Sidelined {
-        broker,
-        directory: None,
-        sickness: Sickness::Unreachable,
-        may_be_slow: false,
-    }));
     sick
-}
-
-/// Both ends of each link that is broken in both directions, while another broker has a slow disk.
-///
-/// Left alone, the slow broker would still lead its partitions, and that link would not matter to them.
-/// Once it has handed over to one end, writers wait for the other. So the ends count as cut off: they
-/// take no partition from the slow broker, and it may replace either of them in an ISR.
-fn ends_beside_slow_disk(reports: &Reports, sick: &[Sidelined]) -> BTreeSet<i32> {
-    if !sick.iter().any(|case| case.sickness == Sickness::Slow) {
-        return BTreeSet::new();
-    }
-
-    let is_well = |broker: i32| sick.iter().all(|case| case.broker != broker);
-    let mut ends = BTreeSet::new();
-    for (&broker, report) in reports {
-        for &peer in &report.symptoms.unreachable {
-            let is_broken =
-                is_link_broken(reports, broker, peer) && is_link_broken(reports, peer, broker);
-            if is_broken && is_well(broker) && is_well(peer) {
-                ends.insert(broker);
-            }
-        }
-    }
-    ends
 }
 
 fn disk_sickness(

@@ -208,6 +208,12 @@ impl Sidelines {
         is_link_broken(&self.reports, follower.get(), leader.get())
     }
 
+    /// Whether neither of two brokers gets records from the other. One direction alone may only be the
+    /// first sign of a leader that has stopped.
+    pub(crate) fn are_severed(&self, one: NodeId, other: NodeId) -> bool {
+        self.is_link_broken(one, other) && self.is_link_broken(other, one)
+    }
+
     /// Whether `leader` has agreed to the standing request to give up `claim`.
     pub(crate) fn is_ready(&self, leader: NodeId, claim: LeaderClaim) -> bool {
         let Some(&asked) = self.requests.get(&(leader, claim)) else {

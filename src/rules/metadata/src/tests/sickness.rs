@@ -274,12 +274,21 @@ fn a_slow_replica_takes_the_place_of_one_that_its_successor_does_not_reach() {
     world.live(2, [SLOW, Well, Well]);
     assert_eq!(world.leader_and_isr(), (2, vec![2, 3]));
 
-    let cut = [SLOW, CannotReach(&[3]), CannotReach(&[2])];
-    world.live(3, cut);
+    // The leader may have stopped, and then the follower must succeed it.
+    world.live(4, [SLOW, Well, CannotReach(&[2])]);
     assert_eq!(world.leader_and_isr(), (2, vec![2, 3]));
-    assert_eq!(world.set_isr("t", &[1, 2, 3]), 0);
-    world.live(2, cut);
+
+    let severed = [SLOW, CannotReach(&[3]), CannotReach(&[2])];
+    world.live(4, severed);
+    assert_eq!(world.leader_and_isr(), (2, vec![2]));
+    assert_eq!(world.set_isr("t", &[1, 2]), 0);
+    world.live(2, severed);
     assert_eq!(world.leader_and_isr(), (2, vec![1, 2]));
+
+    world.live(1, [SLOW, Well, Well]);
+    assert_eq!(world.set_isr("t", &[1, 2, 3]), 0);
+    world.live(2, [SLOW, Well, Well]);
+    assert_eq!(world.leader_and_isr(), (2, vec![2, 3]));
 }
 
 #[test]
@@ -288,6 +297,10 @@ fn a_slow_leader_hands_nothing_to_followers_that_do_not_reach_each_other() {
     world.live(3, [Well, CannotReach(&[3]), CannotReach(&[2])]);
     world.live(3, [SLOW, CannotReach(&[3]), CannotReach(&[2])]);
     assert_eq!(world.leader_and_isr(), (1, vec![1, 2, 3]));
+
+    // A leader that commits nothing has nothing to lose.
+    world.live(3, [Full, CannotReach(&[3]), CannotReach(&[2])]);
+    assert_eq!(world.leader_and_isr(), (2, vec![2, 3]));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 //! `sickness/handovers.rs` has the steps that come before.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use milena_batch::BatchHeader;
 use milena_probe::sometimes;
@@ -107,12 +108,12 @@ impl Partition {
         answer
     }
 
-    /// Lets the followers leave the ISR that keep [`Partition::has_passed_on`] false, if it can do
-    /// without them.
-    pub(crate) fn give_up_on_followers(&self, end: Offset) {
+    /// Lets the followers leave the ISR that keep [`Partition::has_passed_on`] false, if they have not
+    /// advanced within `patience`, and the ISR can do without them.
+    pub(crate) fn give_up_on_followers(&self, end: Offset, patience: Duration) {
         self.state.with_now(|state| {
             let end = end.max(state.handover.inherited_end);
-            self.react(state, Event::HandoverIsStuck { end });
+            self.react(state, Event::HandoverIsStuck { end, patience });
         });
     }
 

@@ -32,12 +32,6 @@ const RETRY: Duration = Duration::from_millis(50);
 /// The longest wait after a request that failed.
 const RETRY_MAX: Duration = Duration::from_secs(5);
 
-/// Whether the log of `partition` has taken the place of one that was lost. If an earlier process has
-/// created it, only the directory `in_metadata` still shows that.
-fn is_replacement(partition: &Partition, in_metadata: DirectoryId) -> bool {
-    partition.is_recreated || in_metadata == directory::EMPTIED
-}
-
 /// Reports the log directories of replicas.
 pub(crate) struct DirectoryReports {
     pub(crate) runtime: Runtime,
@@ -225,7 +219,7 @@ impl DirectoryReports {
             || self.directories.resolve(in_metadata) != in_metadata;
 
         // A replaced log is reported as serving only after it has caught up.
-        let is_catching_up = is_replacement(partition, in_metadata)
+        let is_catching_up = partition.is_recreated
             && registered.leader != Some(node)
             && partition.condition().completeness.is_behind();
         let would_serve_early = was_not_serving && is_catching_up;
@@ -245,9 +239,10 @@ impl DirectoryReports {
             .iter()
             .any(|directory| directory.id() == resolved);
 
-        // A reserved id names no directory, so only the log itself can tell.
+        // A reserved id names no directory, so only the log itself can tell, or the report of an earlier
+        // process. A log that an operator has put back since is not empty.
         let is_gone = if in_metadata.is_reserved() {
-            is_replacement(partition, in_metadata)
+            partition.is_recreated || in_metadata == directory::EMPTIED
         } else {
             !exists
         };

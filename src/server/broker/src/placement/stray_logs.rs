@@ -167,11 +167,14 @@ impl StrayLogs {
             return false;
         };
 
-        let is_only_eligible = topic.partition(replica.partition).is_some_and(|partition| {
-            let eligible = partition.isr.iter().chain(&partition.elr);
-            eligible.eq([&self.node_id])
+        let is_only_candidate = topic.partition(replica.partition).is_some_and(|partition| {
+            let mut candidates = [&partition.isr[..], &partition.elr[..]].concat();
+            if candidates.is_empty() {
+                candidates.extend(partition.last_leader());
+            }
+            candidates == [self.node_id]
         });
-        is_only_eligible && !resembles(id, topic.id)
+        is_only_candidate && !resembles(id, topic.id)
     }
 
     async fn clean_up_entry(

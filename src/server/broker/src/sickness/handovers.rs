@@ -1,8 +1,8 @@
 //! A sick leader's part in a handover, which must cost no acknowledged record.
 //!
 //! 1. The controller asks for a partition. The leader serves on until the followers have the records
-//!    that it has inherited, or acknowledged alone so far. A follower that holds up the others leaves
-//!    the ISR. If all are behind broken links, the leader stays.
+//!    that it has inherited, or acknowledged alone so far. A follower that gets no records
+//!    leaves the ISR. If all are behind broken links, the leader stays.
 //! 2. It *holds* the partition: a produce with `acks=1` waits for the followers too.
 //! 3. Once the followers also have what it has acknowledged in between, it says that it is ready.
 //!    From then on it may be replaced at any time, so only the controller can end the hold.
@@ -21,7 +21,7 @@ use crate::snapshot::Snapshot;
 
 /// For how long producers with `acks=1` wait for a handover that does not get ready.
 const HOLD_MAX: Duration = Duration::from_secs(2);
-/// For how long one follower may hold up a handover that the others are ready for.
+/// For how long a follower that gets no records may hold up a handover that the others are ready for.
 const FOLLOWER_DELAY_MAX: Duration = Duration::from_secs(4);
 
 /// The handovers that the controller has asked this broker for.
@@ -122,7 +122,7 @@ impl Handovers {
             if now.since(attempt.awaited_since) > FOLLOWER_DELAY_MAX
                 && let Some(partition) = snapshot.open_partition(id)
             {
-                partition.give_up_on_followers(attempt.awaited);
+                partition.give_up_on_followers(attempt.awaited, FOLLOWER_DELAY_MAX);
             }
             return;
         };

@@ -1,5 +1,5 @@
-//! Takes sick replicas out of their ISRs (`sickness`). No ISR falls below `min.insync.replicas`
-//! here, and each new leader has all records that its predecessor has acknowledged.
+//! Takes sick replicas out of their ISRs (`sickness`). No ISR that takes writes falls below
+//! `min.insync.replicas` here, and each new leader has all records that its predecessor has acknowledged.
 
 use std::collections::BTreeSet;
 
@@ -78,7 +78,8 @@ fn review(
     let mut wanted = BTreeSet::new();
     for topic in image.topics() {
         for (&index, partition) in &topic.partitions {
-            let change = without_sidelined(image, sidelines, &is_alive, topic, index, partition);
+            let change = without_sidelined(image, sidelines, &is_alive, topic, index, partition)
+                .or_else(|| without_severed(image, sidelines, &is_alive, topic, index, partition));
             let (Some(record), Some(leader)) = (change, partition.leader) else {
                 continue;
             };
@@ -133,6 +134,13 @@ fn without_sidelined(
     // Only the worst leave now, since the ISR may need a weak replica to get rid of a stopped one.
     let mut isr = partition.isr.clone();
     isr.retain(|replica| fitness_of(replica) > worst);
+
+    // A slow leader reaches all its followers. None of them would if they do not reach each other.
+    let is_severed = |one: &NodeId| isr.iter().any(|other| sidelines.are_severed(*one, *other));
+    if worst == Fitness::Weak && !isr.contains(&leader) && isr.iter().any(is_severed) {
+        sometimes!("a slow leader stayed, since its followers did not reach each other");
+        return None;
+    }
 
     let name = topic.name.as_str();
     let can_serve = |replica| is_alive(replica) && online_directory(image, partition, replica);
@@ -189,6 +197,55 @@ fn without_sidelined(
         "a healthy replica leads: {record:?}"
     );
     Some(record)
+}
+
+/// The change that removes the followers whose links to the leader are severed, if a slow replica waits
+/// outside the ISR to take their place.
+///
+/// That replica may have handed over to this leader. Without the handover, those links would not matter.
+/// The ISR may become too small until the slow replica has joined, but it commits nothing now either.
+fn without_severed(
+    image: &Image,
+    sidelines: &Sidelines,
+    is_alive: &dyn Fn(NodeId) -> bool,
+    topic: &Topic,
+    index: PartitionIndex,
+    partition: &Partition,
+) -> Option<PartitionChangeRecord> {
+    let leader = partition.leader?;
+    let fitness_of = |replica| fitness(sidelines.current(), partition, replica);
+    let is_substitute = |&replica: &NodeId| {
+        !partition.isr.contains(&replica)
+            && fitness_of(replica) == Fitness::Weak
+            && is_alive(replica)
+            && online_directory(image, partition, replica)
+            && !sidelines.is_link_broken(replica, leader)
+    };
+    if fitness_of(leader) != Fitness::Healthy || !partition.replicas.iter().any(is_substitute) {
+        return None;
+    }
+
+    let mut isr = partition.isr.clone();
+    isr.retain(|follower| !sidelines.are_severed(*follower, leader));
+    if isr == partition.isr {
+        return None;
+    }
+
+    sometimes!("a follower behind a severed link made room for a slow replica");
+    let change = Change {
+        topic: topic.id,
+        index,
+        partition,
+        assignment: Assignment::of(partition),
+        isr,
+        unclean_shutdown: None,
+        acceptable: &|replica| replica == leader,
+        min_insync_replicas: image.min_insync_replicas(topic.name.as_str()),
+        remember_eligible: image.feature(ELIGIBLE_LEADER_REPLICAS) > 0,
+        election: Election::Online,
+        leader_recovery: partition.leader_recovery,
+    };
+    change.decide()
 }
 
 /// Whether `replica` still takes part in replication, as far as links go. A follower must get records
