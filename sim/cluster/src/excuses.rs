@@ -59,7 +59,7 @@ pub enum Circumstance {
     TwoLeaders,
     /// The controller unregisters a broker, whose replicas then stop being eligible.
     Unregistered,
-    /// This partition has no eligible replica after that, and the operator asks for any leader.
+    /// This partition has no eligible replica left, and the operator asks for any leader.
     GivenUp(String),
     /// A fault breaks an invariant of a replica on this node, which then stops until a restart.
     StoppedReplica(u16),
@@ -264,15 +264,22 @@ impl Excuses {
             return self.given_up.contains(&name) && self.elected_uncleanly.contains(&name);
         }
 
-        let is_durable = self.plan.topics.get(usize::from(tp.topic));
-        let is_durable = is_durable.is_none_or(|topic| topic.is_durable());
-        self.elected_uncleanly.contains(&name) || (!is_durable && self.has_lost_unsynced(&name))
+        self.elected_uncleanly.contains(&name)
+            || (!self.is_durable(tp) && self.has_lost_unsynced(&name))
     }
 
-    /// Whether `tp` may have no eligible replica left, even if it promises to lose nothing: one has lost
-    /// its data, and an operator has unregistered another.
+    /// Whether `tp` may have no eligible replica left. One has lost its data. Another was unregistered,
+    /// or has crashed while the topic does not sync before it acknowledges (KIP-966).
     pub fn may_lack_eligible_replica(&self, tp: PlanPartition) -> bool {
-        self.has_unregistered_broker && self.has_destroyed_data_of(&tp.to_string())
+        let crashed = (0..self.plan.nodes).filter(|node| self.may_lack_clean_stop(*node));
+        let has_lost_another =
+            self.has_unregistered_broker || (!self.is_durable(tp) && crashed.count() > 1);
+        has_lost_another && self.has_destroyed_data_of(&tp.to_string())
+    }
+
+    fn is_durable(&self, tp: PlanPartition) -> bool {
+        let topic = self.plan.topics.get(usize::from(tp.topic));
+        topic.is_none_or(Topic::is_durable)
     }
 
     /// The offset below which retention has deleted records of `tp` on some replica.

@@ -875,12 +875,24 @@ impl Cluster {
             }
         }
 
+        // A disk that this process has left out keeps the mark of an earlier one, and a fault may have
+        // changed its files since.
+        let excuses = self.excuses.now();
+        let mut own_disks = Vec::new();
+        for (index, disk) in (0..).zip(self.disks()) {
+            let is_left_out = disk.contents(CLEAN_SHUTDOWN).is_some()
+                && excuses.explains_left_out_directory(self.index, &Plan::disk_path(index));
+            own_disks.extend((!is_left_out).then_some(disk));
+        }
+
         match node.stop().await {
             Ok(()) => {
                 // a log directory that failed during the stop has no mark of a clean stop
                 served.retain(|tp| self.disk_of(*tp).contents(CLEAN_SHUTDOWN).is_some());
                 report_stopped_epochs(self, &served);
-                self.disks().for_each(|disk| self.check_clean_stop(&disk));
+                own_disks
+                    .iter()
+                    .for_each(|disk| self.check_clean_stop(disk));
                 STOPPED.to_owned()
             }
             Err(problem) => format!("stop: {problem}"),

@@ -70,9 +70,6 @@ impl LogDirectory {
         let otherwise = "partitions start with their log's beginning as high watermark";
         let high_watermarks =
             OffsetCheckpoint::load(runtime, &disk, HIGH_WATERMARKS, otherwise).await?;
-        points
-            .deletion_queue()
-            .keep_folders_named_in(&high_watermarks);
 
         let config = JournalConfig {
             is_enabled: journal.is_enabled && role.partitions,

@@ -110,8 +110,10 @@ pub(crate) fn start_reserves(runtime: &Runtime, directories: &LogDirectories) {
 pub(crate) fn start_trash(runtime: &Runtime, directories: &LogDirectories) {
     for directory in directories.all() {
         let directory = directory.clone();
+        let trash = directory.points().deletion_queue().clone();
+        trash.keep_folders_named_in(directory.high_watermarks());
+
         runtime.spawn(Lane::Data, "trash", async move {
-            let trash = directory.points().deletion_queue().clone();
             while !directory.has_failed() {
                 trash.until_due().await;
                 trash.remove_due_slowly().await;
