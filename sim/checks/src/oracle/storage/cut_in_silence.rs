@@ -172,6 +172,7 @@ impl Oracle for CutInSilence {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::excuses::Circumstance;
     use crate::observation::LogBatch;
     use crate::oracle::history::*;
 
@@ -217,11 +218,15 @@ mod tests {
 
     #[test]
     fn a_partial_append_after_retention_is_not_reported() {
-        let judged = |topic: &str| {
+        let judged = |topic: &str, start| {
             let plan: Plan = format!("milena-plan form=2\nworld seed=1\n{topic}")
                 .parse()
                 .unwrap();
+            let mut excuses = Excuses::none(&plan);
+            excuses.add(Circumstance::Starts(TP.to_string(), Offset(start)));
             let mut rule = CutInSilence::new(&plan);
+            rule.excuse(&Arc::new(excuses));
+
             let torn = LogBatch {
                 next: Offset(0),
                 ..batch(0, 1, 0, 1)
@@ -240,9 +245,13 @@ mod tests {
                 .zip(1..)
                 .try_for_each(|(seen, tick)| rule.observe(seen, tick))
         };
-        assert_eq!(judged("topic retention.ms=100"), Ok(()));
+        assert_eq!(judged("topic retention.ms=100", 1), Ok(()));
         assert!(
-            judged("topic").is_err(),
+            judged("topic retention.ms=100", 0).is_err(),
+            "retention has deleted nothing"
+        );
+        assert!(
+            judged("topic", 1).is_err(),
             "without retention acknowledged records must stay"
         );
     }

@@ -144,7 +144,9 @@ impl LogDirectory {
 
     /// Whether there was a log in `dir` that is missing now.
     pub(crate) fn is_missing(&self, dir: &str) -> bool {
+        let is_deleted = self.deleted.with_now(|deleted| deleted.contains(dir));
         self.missing.with_now(|missing| missing.contains(dir))
+            || (self.journal.has_lost(dir) && !is_deleted)
             || self.points.get(dir) > Offset::ZERO
     }
 

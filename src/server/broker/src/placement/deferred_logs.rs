@@ -154,9 +154,10 @@ impl Listing {
         listed.is_ok()
     }
 
-    /// Whether the directory has such an entry, or a checkpoint names one.
+    /// Whether the directory has such an entry, or a checkpoint or the list of lost logs names one.
     fn knows(&self, dir: &str) -> bool {
-        self.has(dir) || self.directory.is_in_checkpoints(dir)
+        let directory = &self.directory;
+        self.has(dir) || directory.is_in_checkpoints(dir) || directory.journal().has_lost(dir)
     }
 }
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use milena_log::deletion::{RootEntry, survey_entries};
-use milena_log::{Deletion, LogError, is_no_space, names};
+use milena_log::{Deletion, LogError, is_no_space, names, partition_metadata};
 use milena_metadata::Image;
 use milena_metalog::names::DIR as METADATA_LOG;
 use milena_probe::sometimes;
@@ -46,9 +46,15 @@ enum Outcome {
 impl StrayLogs {
     /// Cleans up the listed log directories. One with a disk error is taken out of service.
     pub(crate) async fn clean_up(&self, image: &Image, listings: Vec<Listing>) {
+        let mut anywhere = BTreeSet::new();
+        for listing in &listings {
+            anywhere.extend(listing.entries.iter().map(|entry| entry.name.clone()));
+            anywhere.extend(listing.deferred.iter().cloned());
+        }
+
         for listing in listings {
             let directory = listing.directory.clone();
-            if let Err(error) = self.clean_up_directory(image, listing).await {
+            if let Err(error) = self.clean_up_directory(image, listing, &anywhere).await {
                 directory.fail(&error.to_string());
             }
         }
@@ -87,7 +93,13 @@ impl StrayLogs {
         }
     }
 
-    async fn clean_up_directory(&self, image: &Image, listing: Listing) -> Result<(), LogError> {
+    /// `anywhere` has the entries of all log directories.
+    async fn clean_up_directory(
+        &self,
+        image: &Image,
+        listing: Listing,
+        anywhere: &BTreeSet<String>,
+    ) -> Result<(), LogError> {
         let log_directory = &listing.directory;
         let disk = log_directory.disk();
         let surveyed = survey_entries(disk, listing.entries).await;
@@ -103,15 +115,19 @@ impl StrayLogs {
             }
 
             existing.insert(dir.clone());
+            let is_earlier_replica = found == RootEntry::Deleted
+                && self
+                    .is_earlier_replica(image, log_directory, &dir, anywhere)
+                    .await;
             if names::is_rescue_dir(&dir) {
                 // The log went on beside it, so it does not explain a missing one.
                 log_directory.note_rescue(dir.clone());
-            } else {
+            } else if !is_earlier_replica {
                 removed.extend(removed_log(&dir, found));
             }
 
             let deleted = self.deleted_log(image, &dir, found);
-            if let Some(deleted) = &deleted {
+            if let Some(deleted) = deleted.as_ref().filter(|_| !is_earlier_replica) {
                 log_directory.note_deleted(deleted.clone());
             }
 
@@ -144,7 +160,31 @@ impl StrayLogs {
             );
         }
 
+        let mut lost = BTreeSet::from_iter(log_directory.high_watermarks().all().into_keys());
+        lost.retain(|dir| !anywhere.contains(dir) && !removed.contains(dir));
+        remember_lost(log_directory, &lost).await?;
+
         forget_missing(log_directory, &existing, &removed).await
+    }
+
+    /// Whether the deleted folder `dir` is of a partition that has left this node and come back, and whose
+    /// log is in no directory now. The replica had a later log, so this folder does not explain its absence.
+    async fn is_earlier_replica(
+        &self,
+        image: &Image,
+        log_directory: &LogDirectory,
+        dir: &str,
+        anywhere: &BTreeSet<String>,
+    ) -> bool {
+        let name = removed_log(dir, RootEntry::Deleted).filter(|name| !anywhere.contains(name));
+        let Some((topic, _)) = name.and_then(|name| replica_named(image, self.node_id, &name))
+        else {
+            return false;
+        };
+
+        // Its files may be removed already. Then it may as well be of an earlier topic.
+        let id = partition_metadata::read(log_directory.disk(), dir).await;
+        id.is_ok_and(|id| id == Some(topic.id))
     }
 
     /// The name that the log in `dir` was served under, if it or its topic was deleted.
@@ -306,6 +346,23 @@ fn removed_log(dir: &str, found: RootEntry) -> Option<String> {
 
     let (name, _) = dir.rsplit_once('.')?;
     Some(name.to_owned())
+}
+
+/// The checkpoints are about to forget the `lost` logs, and empty ones will take their place. After a crash
+/// before the controller has heard of that, nothing else would show the loss, and they would stay eligible.
+async fn remember_lost(
+    log_directory: &LogDirectory,
+    lost: &BTreeSet<String>,
+) -> Result<(), LogError> {
+    match log_directory.journal().note_missing(lost).await {
+        // A full disk must not stop the start. This process still reports the loss.
+        Err(error) if !is_no_space(&error) => Err(LogError::Io {
+            dir: log_directory.disk().path().to_owned(),
+            what: "noting the logs that are missing failed",
+            error,
+        }),
+        _ => Ok(()),
+    }
 }
 
 /// Removes logs that do not exist from all checkpoints, so that a later log of the same name does

@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use milena_probe::{always, reachable};
@@ -46,7 +46,6 @@ pub struct DeletionQueue {
     /// Raised when a deletion is queued.
     queued: Arc<Signal>,
     journal: Arc<JournalProgress>,
-    high_watermarks: Arc<OnceLock<OffsetCheckpoint>>,
 }
 
 struct Queued {
@@ -62,6 +61,8 @@ struct State {
     by_due: BTreeMap<(Instant, u64), Queued>,
     /// What has left `by_due`, and is being removed slowly.
     under_way: Option<Deletion>,
+    /// See [`DeletionQueue::keep_folders_named_in`].
+    high_watermarks: Option<OffsetCheckpoint>,
 }
 
 impl fmt::Debug for DeletionQueue {
@@ -79,15 +80,14 @@ impl DeletionQueue {
             state: rt.shared(State::default()),
             queued: Arc::default(),
             journal: Arc::default(),
-            high_watermarks: Arc::default(),
         }
     }
 
     /// Keeps the folder of each deleted log until the file of `high_watermarks` is written without that
     /// log. Otherwise a start would take a new topic of the same name for one that has lost its log.
     pub fn keep_folders_named_in(&self, high_watermarks: &OffsetCheckpoint) {
-        let is_first = self.high_watermarks.set(high_watermarks.clone()).is_ok();
-        always!(is_first, "a log directory has one such checkpoint");
+        self.state
+            .with_now(|state| state.high_watermarks = Some(high_watermarks.clone()));
     }
 
     /// Whether `queued` is a folder that must stay for now, without its files.
@@ -98,7 +98,7 @@ impl DeletionQueue {
 
         let is_in_journal = self.journal.freed() < queued.journaled_below;
         let (log, _) = path.rsplit_once('.').unwrap_or_default();
-        let checkpoint = self.high_watermarks.get();
+        let checkpoint = self.state.with_now(|state| state.high_watermarks.clone());
         is_in_journal || checkpoint.is_some_and(|checkpoint| checkpoint.may_still_name(log))
     }
 

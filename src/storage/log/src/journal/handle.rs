@@ -95,6 +95,8 @@ pub(super) struct Parts {
     pub marker_places: Semaphore,
     admissions: Arc<Semaphore>,
     lost: BTreeSet<String>,
+    /// Whether this process has added further logs to their file.
+    has_noted_missing: Shared<bool>,
     /// Where an operator may have moved such a log.
     other_disks: Vec<Arc<dyn Disk>>,
 }
@@ -211,23 +213,38 @@ impl Journal {
             marker_places: Semaphore::new(MARKERS_AT_ONCE),
             admissions: Arc::new(Semaphore::new(ADMISSIONS_MAX)),
             lost,
+            has_noted_missing: runtime.shared(false),
             other_disks,
         })))
     }
 
     /// Whether the log in `dir` may lack acknowledged records, because the journal was missing or
-    /// damaged at the start.
+    /// damaged at the start, or an earlier start found the log missing.
     pub fn has_lost(&self, dir: &str) -> bool {
         self.0.lost.contains(dir)
+    }
+
+    /// Notes durably that the logs `dirs` are missing. Later starts count them as lost, until
+    /// [`Journal::losses_are_reported`]. Call it once, before empty logs take their place.
+    pub async fn note_missing(&self, dirs: &BTreeSet<String>) -> io::Result<()> {
+        if dirs.is_subset(&self.0.lost) {
+            return Ok(());
+        }
+        self.0.has_noted_missing.with(|noted| *noted = true).await;
+        lost::write(&self.0.disk, &(dirs | &self.0.lost)).await
     }
 
     /// Notes that the controller knows of the losses in the logs that were opened, so that later
     /// starts do not report them.
     pub async fn losses_are_reported(&self) -> io::Result<()> {
-        if self.0.lost.is_empty() {
+        if self.0.lost.is_empty() && !self.has_noted_missing() {
             return Ok(());
         }
         lost::forget_opened(&self.0.disk, &self.0.other_disks, &self.0.lost).await
+    }
+
+    fn has_noted_missing(&self) -> bool {
+        self.0.has_noted_missing.with_now(|noted| *noted)
     }
 
     /// Whether commits may use it.

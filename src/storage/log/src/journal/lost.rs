@@ -1,5 +1,6 @@
-//! The logs that may have lost records together with the journal. Their names stay in a file until
-//! the controller knows them, so that another crash cannot turn the loss into a clean state.
+//! The logs that may have lost records together with the journal, or whose folders were missing. Their
+//! names stay in a file until the controller knows them, so that another crash cannot turn the loss
+//! into a clean state.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
