@@ -278,9 +278,11 @@ impl Trace {
         }
     }
 
-    /// Attaches data to the last event of the list.
+    /// Attaches data to the last event of the list. In a full list that is an earlier event, or a fact.
     pub(crate) fn carries(&mut self, data: impl FnOnce() -> Data) {
-        if let Some(last) = self.list.as_mut().and_then(|list| list.last_mut()) {
+        if let Some(list) = self.list.as_mut().filter(|list| list.len() < EVENTS_MAX)
+            && let Some(last) = list.last_mut()
+        {
             last.data = data();
         }
     }

@@ -297,7 +297,8 @@ impl Lifecycle {
             // The broker stays fenced until the controller knows of its lost logs. Otherwise it
             // might become leader with an empty log, and the other replicas would truncate theirs.
             if wanted == WantedState::Fenced && self.reports.report_lost_logs().await {
-                self.directories.mark_used().await;
+                let unopened = self.metadata.snapshot_now().unopened_logs();
+                self.directories.mark_used(&unopened).await;
                 wanted = WantedState::Active;
             }
 

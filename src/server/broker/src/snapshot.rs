@@ -104,6 +104,19 @@ impl Snapshot {
         partitions
     }
 
+    /// The names of the logs that could not be opened.
+    pub(crate) fn unopened_logs(&self) -> BTreeSet<String> {
+        let mut names = BTreeSet::new();
+        for (id, hosted) in self.hosted.iter() {
+            if let Hosted::Offline { .. } = hosted
+                && let Some(topic) = self.image.topic_by_id(id.topic_id)
+            {
+                names.insert(milena_log::names::log_dir(&topic.name, id.partition));
+            }
+        }
+        names
+    }
+
     /// Whether the partition `id` is on this node, with an open log or not.
     pub(crate) fn has_replica(&self, id: TopicIdPartition) -> bool {
         self.hosted.contains_key(&id) || self.opening.contains_key(&id)

@@ -1,5 +1,6 @@
 //! The directories of a node that does not run, for tools.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use milena_broker::{LogDirectories, LogDirectory, StoppedLogs};
@@ -108,7 +109,10 @@ impl StoppedNode {
             for directory in &self.directories.usable {
                 let opened = self.load(directory).await;
                 let opened = opened.map_err(io::Error::other)?;
-                opened.journal().losses_are_reported().await?;
+                opened
+                    .journal()
+                    .losses_are_reported(&BTreeSet::new())
+                    .await?;
 
                 for (id, name) in rejected {
                     if *id == opened.id() {

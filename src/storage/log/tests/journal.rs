@@ -6,6 +6,7 @@ mod routes;
 mod tail;
 mod threads;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use milena_log::journal::format::{BLOCK, FIRST_GROUP};
@@ -469,7 +470,7 @@ fn a_missing_journal_is_a_loss_for_the_logs_that_used_it_until_that_is_reported(
     assert!(!story.has_lost(OTHER_DIR));
 
     // A log that was not opened cannot have been reported.
-    block_on(story.process.journal.losses_are_reported()).unwrap();
+    block_on(story.process.journal.losses_are_reported(&BTreeSet::new())).unwrap();
     let story = story.after_power_loss();
     assert!(story.has_lost(DIR));
 
@@ -477,8 +478,26 @@ fn a_missing_journal_is_a_loss_for_the_logs_that_used_it_until_that_is_reported(
     let story = story.after_power_loss();
     assert!(story.has_lost(DIR));
 
-    block_on(story.process.journal.losses_are_reported()).unwrap();
+    block_on(story.process.journal.losses_are_reported(&BTreeSet::new())).unwrap();
     assert!(!story.after_power_loss().has_lost(DIR));
+}
+
+#[test]
+fn a_missing_log_stays_listed_until_it_was_opened_and_reported() {
+    let both = BTreeSet::from([DIR.to_owned(), OTHER_DIR.to_owned()]);
+    let story = Story::new(ROOMY);
+    block_on(story.process.journal.note_missing(&both)).unwrap();
+
+    let story = story.after_power_loss();
+    let journal = &story.process.journal;
+    assert!(journal.was_missing(DIR) && journal.was_missing(OTHER_DIR));
+    assert!(!story.has_lost(DIR), "a log that is put back is complete");
+
+    let unopened = BTreeSet::from([DIR.to_owned()]);
+    block_on(journal.losses_are_reported(&unopened)).unwrap();
+    let story = story.after_power_loss();
+    let journal = &story.process.journal;
+    assert!(journal.was_missing(DIR) && !journal.was_missing(OTHER_DIR));
 }
 
 #[test]

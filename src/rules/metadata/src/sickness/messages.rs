@@ -137,6 +137,7 @@ pub enum Sickness {
     /// Reads of the disk hang, and it takes writes.
     Unreadable,
     /// Replication between the broker and at least two others fails, in either direction.
+    /// A leader is also told this of a follower behind a single severed link (`Sidelines::seen_by`).
     Unreachable,
     /// The broker cannot store new metadata.
     MissesMetadata,

@@ -167,12 +167,33 @@ impl Sidelines {
         &self.current
     }
 
-    /// The same for the answer to a heartbeat of `broker`.
+    /// The same as `leader` must see it. Beside a slow replica, a broker whose link to that leader is severed
+    /// counts as cut off, so that the slow one may join the leader's ISRs in its place.
+    pub(crate) fn seen_by(&self, leader: NodeId) -> Vec<Sidelined> {
+        let mut cases = self.current.clone();
+        if !cases.iter().any(|case| case.may_be_slow) {
+            return cases;
+        }
+
+        for &broker in self.reports.keys() {
+            if self.are_severed(leader, NodeId(broker)) && !self.contains(NodeId(broker)) {
+                cases.push(Sidelined {
+                    broker,
+                    directory: None,
+                    sickness: Sickness::Unreachable,
+                    may_be_slow: false,
+                });
+            }
+        }
+        cases
+    }
+
+    /// The answer to a heartbeat of `broker`.
     pub(crate) fn verdict(&self, broker: NodeId) -> Verdict {
         let requests = self.requests.iter();
         let own_requests = requests.filter(|((leader, _), _)| *leader == broker);
 
-        let cases = self.current.iter().copied();
+        let cases = self.seen_by(broker).into_iter();
         let (restarting, sidelined) = cases.partition(|case| case.sickness == Sickness::Restarting);
         Verdict {
             sidelined,

@@ -276,12 +276,15 @@ fn a_slow_replica_takes_the_place_of_one_that_its_successor_does_not_reach() {
 
     // The leader may have stopped, and then the follower must succeed it.
     world.live(4, [SLOW, Well, CannotReach(&[2])]);
-    assert_eq!(world.leader_and_isr(), (2, vec![2, 3]));
+    assert_eq!(
+        world.set_isr("t", &[1, 2, 3]),
+        code(ErrorCode::IneligibleReplica)
+    );
 
     let severed = [SLOW, CannotReach(&[3]), CannotReach(&[2])];
     world.live(4, severed);
-    assert_eq!(world.leader_and_isr(), (2, vec![2]));
-    assert_eq!(world.set_isr("t", &[1, 2]), 0);
+    assert_eq!(world.leader_and_isr(), (2, vec![2, 3]));
+    assert_eq!(world.set_isr("t", &[1, 2, 3]), 0);
     world.live(2, severed);
     assert_eq!(world.leader_and_isr(), (2, vec![1, 2]));
 

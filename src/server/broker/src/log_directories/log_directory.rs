@@ -144,10 +144,14 @@ impl LogDirectory {
 
     /// Whether there was a log in `dir` that is missing now.
     pub(crate) fn is_missing(&self, dir: &str) -> bool {
-        let is_deleted = self.deleted.with_now(|deleted| deleted.contains(dir));
         self.missing.with_now(|missing| missing.contains(dir))
-            || (self.journal.has_lost(dir) && !is_deleted)
             || self.points.get(dir) > Offset::ZERO
+    }
+
+    /// Whether an earlier start has found the log in `dir` missing, and has not reported that. A deleted
+    /// log of that name shows that its topic is another one by now.
+    pub(crate) fn was_missing_before(&self, dir: &str) -> bool {
+        self.journal.was_missing(dir) && !self.deleted.with_now(|deleted| deleted.contains(dir))
     }
 
     /// Notes that the start has found a deleted log, or that of a deleted topic, called `dir`.

@@ -122,10 +122,11 @@ impl LogDirectories {
     }
 
     /// Call this once the controller knows which logs are gone. Forgets what lost journals have
-    /// taken, and creates the checkpoint of high watermarks in new directories.
-    pub(crate) async fn mark_used(&self) {
+    /// taken, and creates the checkpoint of high watermarks in new directories. Nothing is reported
+    /// about the logs that are `unopened`.
+    pub(crate) async fn mark_used(&self, unopened: &BTreeSet<String>) {
         for directory in self.online() {
-            if let Err(error) = directory.journal().losses_are_reported().await {
+            if let Err(error) = directory.journal().losses_are_reported(unopened).await {
                 directory.fail(&format!("removing the list of lost logs: {error}"));
             }
         }

@@ -133,7 +133,8 @@ fn deferrable(
         return None;
     }
 
-    if directory.journal().has_lost(&entry.name) {
+    let was_missing = |any: &Listing| any.directory.was_missing_before(&entry.name);
+    if directory.journal().has_lost(&entry.name) || listings.iter().any(was_missing) {
         return None;
     }
 
@@ -154,10 +155,9 @@ impl Listing {
         listed.is_ok()
     }
 
-    /// Whether the directory has such an entry, or a checkpoint or the list of lost logs names one.
+    /// Whether the directory has such an entry, or a checkpoint names one.
     fn knows(&self, dir: &str) -> bool {
-        let directory = &self.directory;
-        self.has(dir) || directory.is_in_checkpoints(dir) || directory.journal().has_lost(dir)
+        self.has(dir) || self.directory.is_in_checkpoints(dir)
     }
 }
 

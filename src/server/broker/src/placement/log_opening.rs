@@ -206,8 +206,16 @@ impl LogOpening {
         let was_cut_short = !is_created && journals.any(|journal| journal.has_lost(log.dir()));
         let was_replaced =
             directory.is_new_for(log.dir()) || self.was_on_replaced_disk(wanted.replica);
-        let is_gone =
-            was_cut_short || lacks_journal || (should_exist && (was_missing || was_replaced));
+
+        // A log that an operator has put back since has records.
+        let mut directories = self.directories.all().iter();
+        let is_still_missing = !wanted.replica.is_new
+            && log.log_end_offset().offset() == Offset::ZERO
+            && directories.any(|any| any.was_missing_before(log.dir()));
+        let is_gone = was_cut_short
+            || lacks_journal
+            || is_still_missing
+            || (should_exist && (was_missing || was_replaced));
 
         // a replica that can lead and has no trace of a log never had one: its disk failed
         // before the log was created

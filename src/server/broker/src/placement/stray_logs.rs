@@ -107,6 +107,7 @@ impl StrayLogs {
         let mut partitions = listing.deferred.len();
         let mut existing: BTreeSet<String> = listing.deferred.into_iter().collect();
         let mut removed = BTreeSet::new();
+        let mut lost = BTreeSet::new();
         let mut stray_files = Vec::new();
         for (dir, found) in surveyed {
             if found == RootEntry::StrayFile {
@@ -143,6 +144,7 @@ impl StrayLogs {
                 && matches!(found, RootEntry::Log(_))
                 && deleted.is_none();
             if has_unexplained_id && replica_named(image, self.node_id, &dir).is_some() {
+                lost.insert(dir.clone());
                 log_directory.note_missing([dir]);
             }
         }
@@ -160,8 +162,8 @@ impl StrayLogs {
             );
         }
 
-        let mut lost = BTreeSet::from_iter(log_directory.high_watermarks().all().into_keys());
-        lost.retain(|dir| !anywhere.contains(dir) && !removed.contains(dir));
+        let named = log_directory.high_watermarks().all().into_keys();
+        lost.extend(named.filter(|dir| !anywhere.contains(dir) && !removed.contains(dir)));
         remember_lost(log_directory, &lost).await?;
 
         forget_missing(log_directory, &existing, &removed).await

@@ -13,10 +13,11 @@ use milena_types::Offset;
 
 use super::file::{Storage, sync_or_fence};
 use super::format::{BLOCK, FIRST_GROUP, GROUP_LEN_MAX, GroupBuilder};
+use super::lost::{self, MISSING};
+use super::marker;
 use super::recover::recover;
 use super::ring::Ring;
 use super::tail_memory::TailMemory;
-use super::{lost, marker};
 use crate::directory::submission::Registration;
 use crate::error::failed;
 use crate::{LogError, RecoveryPoints, Unsynced, is_no_space};
@@ -95,8 +96,8 @@ pub(super) struct Parts {
     pub marker_places: Semaphore,
     admissions: Arc<Semaphore>,
     lost: BTreeSet<String>,
-    /// Whether this process has added further logs to their file.
-    has_noted_missing: Shared<bool>,
+    /// The lines that this process has added to their file.
+    noted_missing: Shared<BTreeSet<String>>,
     /// Where an operator may have moved such a log.
     other_disks: Vec<Arc<dyn Disk>>,
 }
@@ -213,38 +214,54 @@ impl Journal {
             marker_places: Semaphore::new(MARKERS_AT_ONCE),
             admissions: Arc::new(Semaphore::new(ADMISSIONS_MAX)),
             lost,
-            has_noted_missing: runtime.shared(false),
+            noted_missing: runtime.shared(BTreeSet::new()),
             other_disks,
         })))
     }
 
     /// Whether the log in `dir` may lack acknowledged records, because the journal was missing or
-    /// damaged at the start, or an earlier start found the log missing.
+    /// damaged at the start.
     pub fn has_lost(&self, dir: &str) -> bool {
         self.0.lost.contains(dir)
     }
 
-    /// Notes durably that the logs `dirs` are missing. Later starts count them as lost, until
-    /// [`Journal::losses_are_reported`]. Call it once, before empty logs take their place.
+    /// Whether an earlier start has found the log in `dir` missing, and has not reported that.
+    pub fn was_missing(&self, dir: &str) -> bool {
+        !self.0.lost.is_empty() && self.0.lost.contains(&format!("{dir}{MISSING}"))
+    }
+
+    /// Notes durably that the logs `dirs` are missing. Call it once, before empty logs take their place.
     pub async fn note_missing(&self, dirs: &BTreeSet<String>) -> io::Result<()> {
-        if dirs.is_subset(&self.0.lost) {
+        let lines = BTreeSet::from_iter(dirs.iter().map(|dir| format!("{dir}{MISSING}")));
+        if lines.is_subset(&self.0.lost) {
             return Ok(());
         }
-        self.0.has_noted_missing.with(|noted| *noted = true).await;
-        lost::write(&self.0.disk, &(dirs | &self.0.lost)).await
+
+        let all = &lines | &self.0.lost;
+        self.0.noted_missing.with(|noted| *noted = lines).await;
+        lost::write(&self.0.disk, &all).await
     }
 
     /// Notes that the controller knows of the losses in the logs that were opened, so that later
-    /// starts do not report them.
-    pub async fn losses_are_reported(&self) -> io::Result<()> {
-        if self.0.lost.is_empty() && !self.has_noted_missing() {
+    /// starts do not report them. The missing logs among `unopened` stay in the list.
+    pub async fn losses_are_reported(&self, unopened: &BTreeSet<String>) -> io::Result<()> {
+        let mut lines = self.listed();
+        if lines.is_empty() {
             return Ok(());
         }
-        lost::forget_opened(&self.0.disk, &self.0.other_disks, &self.0.lost).await
+
+        lines.retain(|line| {
+            line.strip_suffix(MISSING)
+                .is_some_and(|dir| unopened.contains(dir))
+        });
+        lost::forget_opened(&self.0.disk, &self.0.other_disks, &self.0.lost, lines).await
     }
 
-    fn has_noted_missing(&self) -> bool {
-        self.0.has_noted_missing.with_now(|noted| *noted)
+    /// All lines in the list of lost logs.
+    fn listed(&self) -> BTreeSet<String> {
+        self.0
+            .noted_missing
+            .with_now(|noted| &*noted | &self.0.lost)
     }
 
     /// Whether commits may use it.

@@ -17,6 +17,9 @@ use crate::names::{is_deleted_dir, is_stray_dir};
 
 /// The name of the file, at the root of the log directory. It has one log's name on each line.
 pub const LOST_LOGS: &str = ".milena-journal-lost";
+/// The end of the line of a log whose folder was missing. Such a line names no folder, so releases that
+/// do not know it ignore it.
+pub(super) const MISSING: &str = "/missing";
 /// Enough for a million logs with the longest names.
 const FILE_MAX: u64 = 256 << 20;
 
@@ -68,13 +71,15 @@ pub(super) async fn note_marked_logs(
 
 /// Removes those of the `lost` logs from the file that were opened since, or are gone. One that
 /// could not be opened still has its marker. Nobody knows of its loss, so it stays in the file.
+/// So do the lines `kept`.
 pub(super) async fn forget_opened(
     disk: &Arc<dyn Disk>,
     other_disks: &[Arc<dyn Disk>],
     lost: &BTreeSet<String>,
+    kept: BTreeSet<String>,
 ) -> io::Result<()> {
-    let mut unopened = BTreeSet::new();
-    for dir in lost {
+    let mut unopened = kept;
+    for dir in lost.iter().filter(|line| !line.ends_with(MISSING)) {
         // An operator may have moved the log.
         for place in std::iter::once(disk).chain(other_disks) {
             match has_marker(place, dir).await {

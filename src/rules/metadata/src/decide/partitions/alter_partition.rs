@@ -111,8 +111,9 @@ fn alter(
     let requested = check(image, leader, partition, data)?;
 
     // A sidelined replica joins only an ISR that takes no writes without it.
+    let sick = sidelines.seen_by(leader);
     let adds_sidelined = requested.isr.iter().any(|&(replica, _)| {
-        !partition.isr.contains(&replica) && is_kept_out(sidelines.current(), partition, replica)
+        !partition.isr.contains(&replica) && is_kept_out(&sick, partition, replica)
     });
     if adds_sidelined
         && partition.isr.len() >= sidelines.replicas_needed(image, topic.name.as_str())

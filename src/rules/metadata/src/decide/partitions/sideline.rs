@@ -1,5 +1,5 @@
-//! Takes sick replicas out of their ISRs (`sickness`). No ISR that takes writes falls below
-//! `min.insync.replicas` here, and each new leader has all records that its predecessor has acknowledged.
+//! Takes sick replicas out of their ISRs (`sickness`). No ISR falls below `min.insync.replicas`
+//! here, and each new leader has all records that its predecessor has acknowledged.
 
 use std::collections::BTreeSet;
 
@@ -78,8 +78,10 @@ fn review(
     let mut wanted = BTreeSet::new();
     for topic in image.topics() {
         for (&index, partition) in &topic.partitions {
-            let change = without_sidelined(image, sidelines, &is_alive, topic, index, partition)
-                .or_else(|| without_severed(image, sidelines, &is_alive, topic, index, partition));
+            let change = without_severed(image, sidelines, &is_alive, topic, index, partition)
+                .or_else(|| {
+                    without_sidelined(image, sidelines, &is_alive, topic, index, partition)
+                });
             let (Some(record), Some(leader)) = (change, partition.leader) else {
                 continue;
             };
@@ -199,11 +201,9 @@ fn without_sidelined(
     Some(record)
 }
 
-/// The change that removes the followers whose links to the leader are severed, if a slow replica waits
-/// outside the ISR to take their place.
-///
-/// That replica may have handed over to this leader. Without the handover, those links would not matter.
-/// The ISR may become too small until the slow replica has joined, but it commits nothing now either.
+/// The change that removes the followers whose links to the leader are severed, once a slow replica has
+/// joined to take their place. That replica may have handed over to this leader, and without the handover
+/// those links would not matter.
 fn without_severed(
     image: &Image,
     sidelines: &Sidelines,
@@ -214,20 +214,18 @@ fn without_severed(
 ) -> Option<PartitionChangeRecord> {
     let leader = partition.leader?;
     let fitness_of = |replica| fitness(sidelines.current(), partition, replica);
-    let is_substitute = |&replica: &NodeId| {
-        !partition.isr.contains(&replica)
-            && fitness_of(replica) == Fitness::Weak
-            && is_alive(replica)
-            && online_directory(image, partition, replica)
-            && !sidelines.is_link_broken(replica, leader)
-    };
-    if fitness_of(leader) != Fitness::Healthy || !partition.replicas.iter().any(is_substitute) {
+    let is_substitute = |replica: &NodeId| fitness_of(*replica) == Fitness::Weak;
+    if fitness_of(leader) != Fitness::Healthy || !partition.isr.iter().any(is_substitute) {
         return None;
     }
 
     let mut isr = partition.isr.clone();
     isr.retain(|follower| !sidelines.are_severed(*follower, leader));
-    if isr == partition.isr {
+
+    let works = |replica: &&NodeId| is_alive(**replica) && fitness_of(**replica) > Fitness::Stopped;
+    let needed = sidelines.replicas_needed(image, topic.name.as_str());
+    let has_enough = isr.iter().filter(works).count() >= needed.max(Fitness::Weak.others_needed());
+    if isr == partition.isr || !has_enough {
         return None;
     }
 
