@@ -17,6 +17,19 @@ pub(crate) enum Fitness {
 }
 
 impl Fitness {
+    /// That of a replica which `case` affects.
+    pub(crate) fn under(case: &Sidelined) -> Fitness {
+        match case.sickness {
+            // Joining its ISRs is how it shows that the loop has ended.
+            Sickness::Restarting => Fitness::Healthy,
+            // It works wherever records still reach it. Each ISR is judged by its own links.
+            Sickness::Unreachable => Fitness::Healthy,
+            _ if case.may_be_slow => Fitness::Weak,
+            Sickness::Slow | Sickness::Unreadable | Sickness::Recovering => Fitness::Weak,
+            _ => Fitness::Stopped,
+        }
+    }
+
     /// How many other members an ISR needs to do without such a replica, whatever
     /// `min.insync.replicas` allows. A slow second copy is better than none.
     pub(crate) fn others_needed(self) -> usize {
@@ -40,16 +53,9 @@ pub(crate) fn fitness(all: &[Sidelined], partition: &Partition, broker: NodeId) 
             _ => true,
         };
 
-        worst = worst.min(match sidelined.sickness {
-            _ if !is_affected => Fitness::Healthy,
-            // Joining its ISRs is how it shows that the loop has ended.
-            Sickness::Restarting => Fitness::Healthy,
-            // It works wherever records still reach it. Each ISR is judged by its own links.
-            Sickness::Unreachable => Fitness::Healthy,
-            _ if sidelined.may_be_slow => Fitness::Weak,
-            Sickness::Slow | Sickness::Unreadable | Sickness::Recovering => Fitness::Weak,
-            _ => Fitness::Stopped,
-        });
+        if is_affected {
+            worst = worst.min(Fitness::under(sidelined));
+        }
     }
     worst
 }

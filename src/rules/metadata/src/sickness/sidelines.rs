@@ -9,6 +9,7 @@ use milena_probe::sometimes;
 use milena_types::{Instant, NodeId};
 
 use super::diagnosis::{LIGHT_LOAD, Report, Reports, diagnose, is_link_broken};
+use super::fitness::Fitness;
 use super::messages::{Handover, LeaderClaim, Sickness, Sidelined, Symptoms, Verdict};
 use super::restarts::{Comeback, Restarts};
 use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS};
@@ -167,11 +168,14 @@ impl Sidelines {
         &self.current
     }
 
-    /// The same as `leader` must see it. Beside a slow replica, a broker whose link to that leader is severed
-    /// counts as cut off, so that the slow one may join the leader's ISRs in its place.
+    /// The same as `leader` must see it. Beside a weak replica, a broker whose link to that leader is severed
+    /// counts as cut off, so that the weak one may join the leader's ISRs in its place.
     pub(crate) fn seen_by(&self, leader: NodeId) -> Vec<Sidelined> {
         let mut cases = self.current.clone();
-        if !cases.iter().any(|case| case.may_be_slow) {
+        if !cases
+            .iter()
+            .any(|case| Fitness::under(case) == Fitness::Weak)
+        {
             return cases;
         }
 

@@ -295,6 +295,19 @@ fn a_slow_replica_takes_the_place_of_one_that_its_successor_does_not_reach() {
 }
 
 #[test]
+fn a_replica_on_probation_takes_the_place_of_one_behind_a_severed_link() {
+    let mut world = World::of_three();
+    world.live(2, [Full, Well, Well]);
+    assert_eq!(world.leader_and_isr(), (2, vec![2, 3]));
+
+    let severed = [Well, CannotReach(&[3]), CannotReach(&[2])];
+    world.live(5, severed);
+    assert_eq!(world.set_isr("t", &[1, 2, 3]), 0);
+    world.live(2, severed);
+    assert_eq!(world.leader_and_isr(), (2, vec![1, 2]));
+}
+
+#[test]
 fn a_slow_leader_hands_nothing_to_followers_that_do_not_reach_each_other() {
     let mut world = World::of_three();
     world.live(3, [Well, CannotReach(&[3]), CannotReach(&[2])]);
