@@ -27,7 +27,7 @@ pub(crate) struct Turns {
     retention: BTreeMap<(usize, TopicIdPartition), u64>,
     /// How often the cleaner has begun to clean each replica, or has found it clean enough.
     cleaner: BTreeMap<(usize, TopicIdPartition), u64>,
-    /// How many cleanings each machine has finished.
+    /// How many segments the cleaners of each machine have replaced, and how many logs they have finished.
     cleanings: BTreeMap<usize, u64>,
     /// The size of the largest log that each machine has begun to clean.
     cleaned_bytes: BTreeMap<usize, u64>,
@@ -146,7 +146,9 @@ impl Turns {
 
         match audit.step.downcast_ref() {
             Some(LogStep::Retains(_)) => *self.retention.entry(replica()).or_default() += 1,
-            Some(LogStep::Cleaned(_)) => *self.cleanings.entry(machine).or_default() += 1,
+            Some(LogStep::Swaps { .. } | LogStep::Cleaned(_)) => {
+                *self.cleanings.entry(machine).or_default() += 1;
+            }
             _ => {}
         }
 
