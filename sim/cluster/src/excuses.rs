@@ -447,12 +447,6 @@ impl Excuses {
         self.hits_of(node).any(|hit| hit.fails())
     }
 
-    /// Whether the disk `disk` of `node` has failed an operation, other than for lack of space.
-    pub fn has_io_errors(&self, node: u16, disk: &str) -> bool {
-        let mut hits = self.hits_of(node);
-        hits.any(|hit| hit.disk == disk && *hit.harm == DiskHarm::Failed)
-    }
-
     /// Whether a partition may lack a leader until an operator elects one uncleanly. If the log of its
     /// last leader is destroyed, or was on a disk that was left out, no replica is known to have
     /// everything.

@@ -100,10 +100,7 @@ fn the_records_of_a_folder_that_is_away_are_kept_and_reported() {
 
     assert_contains(&log_of(node.start()), "its folder was in no log directory");
 
-    let shelter = names_in(&node.home).find(|name| name.ends_with("-stray") && *name != older_copy);
-    let files = entries(node.home.join(shelter.unwrap()));
-    let kept = String::from_utf8_lossy(&fs::read(&files[0]).unwrap()).into_owned();
-    assert_contains(&kept, node.written.lines().last().unwrap());
+    assert_contains(&kept_in(&node.home), node.written.lines().last().unwrap());
 }
 
 /// The text of the files that were set aside in `directory`.

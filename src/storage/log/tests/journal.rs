@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use milena_log::journal::format::{BLOCK, FIRST_GROUP};
-use milena_log::journal::{GUARD, JOURNAL, is_marker};
+use milena_log::journal::{GUARD, JOURNAL, is_marker, is_marker_file};
 use milena_log::names::{DELETED_SUFFIX, segment_of};
 use milena_log::{JournalConfig, Log, LogConfig, LogFolder};
 use milena_types::{LeaderEpoch, Offset, Uuid};
@@ -279,6 +279,87 @@ fn the_records_of_a_folder_that_is_taken_away_are_kept_however_young_it_is() {
     assert!(story.has_lost(DIR));
     let kept = story.kept().concat();
     assert!(String::from_utf8_lossy(&kept).contains("acknowledged"));
+}
+
+/// A machine that has started twice without the folder of a log whose last record is only in the
+/// journal, and the files of that folder.
+fn with_a_folder_away() -> (Story, Vec<(String, Vec<u8>)>) {
+    let story = Story::new(ROOMY);
+    let mut log = story.busy_log(DIR);
+    story.commit(&mut log, "acknowledged");
+    story.disk.power_loss_losing_all();
+    let folder = story.disk.control.take_folder(DIR);
+
+    let story = Story::on(story.disk, ROOMY);
+    block_on(story.process.journal.losses_are_reported(&BTreeSet::new())).unwrap();
+    (story.after_power_loss(), folder)
+}
+
+fn after_return(story: Story, folder: &[(String, Vec<u8>)]) -> Story {
+    story.disk.power_loss_losing_all();
+    for (path, bytes) in folder {
+        story.disk.control.write_durable(path, bytes);
+    }
+
+    let story = Story::on(story.disk, ROOMY);
+    let Process {
+        journal, mounted, ..
+    } = &story.process;
+    block_on(journal.hand_over_records(mounted, DIR)).unwrap();
+    story
+}
+
+#[test]
+fn a_folder_that_comes_back_gets_the_records_that_were_kept_for_it() {
+    let (story, folder) = with_a_folder_away();
+
+    let story = after_return(story, &folder).after_power_loss();
+    assert_eq!(story.values(DIR), ["acknowledged"]);
+    let paths = story.disk.paths();
+    assert!(
+        !paths.iter().any(|path| path.contains("-stray")),
+        "{paths:?}"
+    );
+}
+
+#[test]
+fn the_kept_records_outlast_a_disk_that_refuses_them() {
+    let (story, folder) = with_a_folder_away();
+    for (path, bytes) in &folder {
+        story.disk.control.write_durable(path, bytes);
+    }
+    let Process {
+        journal, mounted, ..
+    } = &story.process;
+
+    let no_space = DiskFault::once(DiskOp::Write, DiskEffect::Enospc).under(SEGMENT);
+    story.disk.control.inject(no_space);
+    assert!(block_on(journal.hand_over_records(mounted, DIR)).is_err());
+
+    block_on(journal.hand_over_records(mounted, DIR)).unwrap();
+    assert_eq!(story.after_power_loss().values(DIR), ["acknowledged"]);
+}
+
+#[test]
+fn the_kept_records_stay_aside_if_the_folder_was_opened_elsewhere() {
+    let (story, mut folder) = with_a_folder_away();
+    folder.retain(|(path, _)| !is_marker_file(&path[DIR.len() + 1..]));
+
+    let story = after_return(story, &folder);
+    assert_eq!(story.values(DIR), [""; 0]);
+    assert!(String::from_utf8_lossy(&story.kept().concat()).contains("acknowledged"));
+}
+
+#[test]
+fn the_kept_records_stay_aside_if_their_entries_are_damaged() {
+    let (story, folder) = with_a_folder_away();
+    let mut paths = story.disk.paths().into_iter();
+    let entries = paths.find(|path| path.ends_with(".entries")).unwrap();
+    story.disk.tamper(&entries, |bytes| bytes[100] ^= 1);
+
+    let story = after_return(story, &folder);
+    assert_eq!(story.values(DIR), [""; 0]);
+    assert!(String::from_utf8_lossy(&story.kept().concat()).contains("acknowledged"));
 }
 
 #[test]

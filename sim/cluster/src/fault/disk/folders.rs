@@ -16,7 +16,7 @@ use crate::cluster::Cluster;
 use crate::fault::{Chance, Family, FaultSchedule, Kind, kind};
 use crate::observation::{Observation, Rot};
 use crate::plan::typed::arguments;
-use crate::plan::{Args, DataLoss, Plan, PlanPartition};
+use crate::plan::{Args, DataLoss, PlanPartition};
 
 const MOVED_NAME: &str = "moved-folder";
 /// The kind that removes a folder.
@@ -85,17 +85,11 @@ async fn move_folder(cluster: Cluster, args: Handling) {
         return;
     };
 
-    // An operator uses a disk that the node has formatted, that has no copy of the log, and that has
-    // not failed. A log on a disk that is left out cannot get its records from the journal.
+    // An operator uses a disk that the node has formatted, and that has no copy of the log.
     let dir = tp.to_string();
-    let excuses = cluster.excuses.now();
-    let node = (cluster.node_id().get() - 1) as u16;
-    let is_fit = |(index, disk): &(u16, DiskControl)| {
-        disk.contents(META_PROPERTIES).is_some()
-            && !disk.is_populated(&dir)
-            && !excuses.has_io_errors(node, &Plan::disk_path(*index))
-    };
-    let Some((_, to)) = (0..).zip(cluster.disks()).find(is_fit) else {
+    let is_fit =
+        |disk: &DiskControl| disk.contents(META_PROPERTIES).is_some() && !disk.is_populated(&dir);
+    let Some(to) = cluster.disks().find(is_fit) else {
         return;
     };
     if !to.has_room_for(from.used()) || !from.has_room_for(CHECKPOINT_BYTES) {
@@ -110,7 +104,7 @@ async fn move_folder(cluster: Cluster, args: Handling) {
     let mut checkpoints = vec![LOG_STARTS, CLEANER_OFFSETS];
 
     // Without its recovery point, a log takes corruption for a torn end, as in Kafka.
-    let is_corrupted = excuses.is_corrupted(Some(&dir));
+    let is_corrupted = cluster.excuses.now().is_corrupted(Some(&dir));
     if args.which % 2 == 1 || is_corrupted {
         checkpoints.extend([RECOVERY_POINTS, HIGH_WATERMARKS]);
     }

@@ -7,6 +7,7 @@ pub(crate) mod log_directory;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use milena_log::LogError;
 use milena_metadata::directory;
 use milena_probe::{always, sometimes};
 use milena_runtime::sync::Notify;
@@ -184,6 +185,27 @@ impl LogDirectories {
     /// Whether any directory for partitions does not work, so that a missing log may be there.
     pub fn is_any_offline(&self) -> bool {
         !self.offline_at_start.is_empty() || !self.failed_ids().is_empty()
+    }
+
+    /// Whether any journal may have kept records for the log `dir`, which was away at its replay.
+    pub(crate) fn has_records_for(&self, dir: &str) -> bool {
+        let mut journals = self.all().iter().map(LogDirectory::journal);
+        journals.any(|journal| journal.has_records_for(dir))
+    }
+
+    /// Gives those records to the log `dir` in `home`. Call it before the log is opened. Returns whether a
+    /// journal knows that the log lacks records. It may have been moved away from that journal by hand.
+    pub(crate) async fn complete_log(
+        &self,
+        home: &LogDirectory,
+        dir: &str,
+    ) -> Result<bool, LogError> {
+        let mut lacks_records = false;
+        for journal in self.all().iter().map(LogDirectory::journal) {
+            lacks_records |= journal.hand_over_records(home.disk(), dir).await?;
+            lacks_records |= journal.has_lost(dir);
+        }
+        Ok(lacks_records)
     }
 
     /// The directory that an id in the metadata refers to. A replica whose log does not open is

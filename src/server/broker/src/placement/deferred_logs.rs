@@ -133,8 +133,14 @@ fn deferrable(
         return None;
     }
 
-    let was_missing = |any: &Listing| any.directory.was_missing_before(&entry.name);
-    if directory.journal().has_lost(&entry.name) || listings.iter().any(was_missing) {
+    // A loss must be known before the broker is unfenced. The log may have been moved by hand.
+    let may_know_loss = |any: &Listing| {
+        let journal = any.directory.journal();
+        journal.has_lost(&entry.name)
+            || journal.has_records_for(&entry.name)
+            || any.directory.was_missing_before(&entry.name)
+    };
+    if listings.iter().any(may_know_loss) {
         return None;
     }
 

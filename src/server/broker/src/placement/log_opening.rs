@@ -169,7 +169,16 @@ impl LogOpening {
         };
         let was_missing = directory.is_missing(&wanted.name.to_string());
         let lacks_journal = exists && self.has_left_its_journal(&directory, wanted).await;
-        let files = wanted.files_in(&directory).cloned();
+
+        let dir = wanted.name.to_string();
+        let lacks_records = exists && self.directories.complete_log(&directory, &dir).await?;
+
+        // Files that were read before the log got its records are outdated.
+        let is_listed_whole = !self.directories.has_records_for(&dir);
+        let files = wanted
+            .files_in(&directory)
+            .filter(|_| is_listed_whole)
+            .cloned();
         let mut opened = self
             .open_or_create(&directory, wanted, exists, files, config)
             .await;
@@ -201,9 +210,7 @@ impl LogOpening {
         }
 
         let should_exist = is_created && !wanted.replica.is_new;
-        // The log may have been moved by hand, away from the journal that it used.
-        let mut journals = self.directories.all().iter().map(LogDirectory::journal);
-        let was_cut_short = !is_created && journals.any(|journal| journal.has_lost(log.dir()));
+        let was_cut_short = !is_created && lacks_records;
         let was_replaced =
             directory.is_new_for(log.dir()) || self.was_on_replaced_disk(wanted.replica);
 

@@ -58,7 +58,9 @@ impl StoppedLogs {
                 return Err(format!("{path}: {}", directory.failed().await));
             }
 
-            let added = found.add_directory(runtime, server, image, directory).await;
+            let added = found
+                .add_directory(runtime, server, image, directories, directory)
+                .await;
             added.map_err(|error| format!("{path}: {error}"))?;
             let flushed = directory.points().flush().await;
             flushed.map_err(|error| format!("{path}: {error}"))?;
@@ -75,6 +77,7 @@ impl StoppedLogs {
         runtime: &Runtime,
         server: &ServerConfig,
         image: &Image,
+        all: &LogDirectories,
         directory: &LogDirectory,
     ) -> Result<(), LogError> {
         let disk = directory.disk();
@@ -84,6 +87,11 @@ impl StoppedLogs {
                     || name.starts_with(&format!("{METADATA_LOG}."))
                     || !directory.role().partitions => {}
                 RootEntry::Log(topic_id) => {
+                    if all.complete_log(directory, &name).await? {
+                        self.problems
+                            .push(format!("{name} may have lost its end with the journal"));
+                    }
+
                     let config = log_config(runtime, server, image, topic_id);
                     let now = runtime.clock.wall();
                     match Log::open_with(disk, directory.points(), &name, config, now).await {
@@ -107,11 +115,6 @@ impl StoppedLogs {
 
     async fn add_log(&mut self, directory: &LogDirectory, log: Log) -> Result<(), LogError> {
         let name = log.dir().to_owned();
-        if directory.journal().has_lost(&name) {
-            self.problems
-                .push(format!("{name} may have lost its end with the journal"));
-        }
-
         let offsets = log.log_start_offset().offset()..log.log_end_offset().offset();
         let mut epochs = log.epochs().clone();
         epochs.truncate_from_start(offsets.start);

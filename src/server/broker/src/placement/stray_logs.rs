@@ -357,13 +357,21 @@ async fn remember_lost(
     lost: &BTreeSet<String>,
 ) -> Result<(), LogError> {
     match log_directory.journal().note_missing(lost).await {
+        Ok(()) => Ok(()),
         // A full disk must not stop the start. This process still reports the loss.
-        Err(error) if !is_no_space(&error) => Err(LogError::Io {
+        Err(error) if is_no_space(&error) => {
+            tracing::warn!(
+                directory = log_directory.disk().path(),
+                "no space to note the logs that are missing: if this node crashes before the \
+                 controller has heard of them, their empty replicas may lead"
+            );
+            Ok(())
+        }
+        Err(error) => Err(LogError::Io {
             dir: log_directory.disk().path().to_owned(),
             what: "noting the logs that are missing failed",
             error,
         }),
-        _ => Ok(()),
     }
 }
 

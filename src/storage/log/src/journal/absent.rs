@@ -46,10 +46,14 @@ pub(super) async fn find(
     Ok(Whereabouts::Away)
 }
 
-/// Makes the folder for the records of the log `dir`, which the journal's `run` has. As a folder of
-/// rescued records, it does not pass for that log under a new name.
-pub(super) async fn make_shelter(disk: &Arc<dyn Disk>, dir: &str, run: u64) -> io::Result<String> {
-    let unique = rescue_id(Uuid(u128::from(run).to_be_bytes()));
+/// Makes the folder for the records of the log `dir`, whose marker has the number `marker`. As a
+/// folder of rescued records, it does not pass for that log under a new name.
+pub(super) async fn make_shelter(
+    disk: &Arc<dyn Disk>,
+    dir: &str,
+    marker: u64,
+) -> io::Result<String> {
+    let unique = rescue_id(Uuid(u128::from(marker).to_be_bytes()));
     let folder = last_name_of(dir, unique, STRAY_DIR_SUFFIX);
     match disk.create_dir(&folder).await {
         // A crash has interrupted an earlier replay.

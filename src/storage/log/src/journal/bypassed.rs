@@ -73,17 +73,17 @@ impl MissingBatches {
         }
     }
 
-    /// Writes the batches of the log `dir` to a file, durably, and reports them. Returns whether there are
-    /// any. The name has the journal's `run`, so that only a repeated replay replaces the file.
+    /// Writes the batches of the log `dir` to a file, durably, and reports them. Returns the file's path, if
+    /// there are any. Its name has the number `unique`, so that only a repeated replay replaces it.
     pub async fn keep(
         self,
         disk: &Arc<dyn Disk>,
         dir: &str,
-        run: u64,
+        unique: u64,
         cause: Cause,
-    ) -> io::Result<bool> {
+    ) -> io::Result<Option<String>> {
         let Some(first) = self.offsets.first() else {
-            return Ok(false);
+            return Ok(None);
         };
 
         let (folder, why) = match cause {
@@ -92,12 +92,15 @@ impl MissingBatches {
                 "an operator or another program, such as Apache Kafka, changed the log before the journal was replayed",
             ),
             Cause::Away => (
-                make_shelter(disk, dir, run).await?,
-                "its folder was in no log directory that could take them when the journal was replayed",
+                make_shelter(disk, dir, unique).await?,
+                "its folder was in no log directory that could take them when the journal was replayed. They return if the folder comes back unchanged",
             ),
         };
         let base = first.start.get();
-        let path = join(&folder, &format!("{base:020}.journal-{run}{ASIDE_SUFFIX}"));
+        let path = join(
+            &folder,
+            &format!("{base:020}.journal-{unique}{ASIDE_SUFFIX}"),
+        );
         replace(disk, &path, self.bytes).await?;
 
         let mut ranges = Vec::new();
@@ -110,6 +113,6 @@ impl MissingBatches {
             "`{dir}` has lost the records that were written at offsets {offsets}: {why}. They are \
              kept in `{path}`, which has the format of a segment"
         );
-        Ok(true)
+        Ok(Some(path))
     }
 }

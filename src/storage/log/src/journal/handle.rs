@@ -18,6 +18,7 @@ use super::marker;
 use super::recover::recover;
 use super::ring::Ring;
 use super::tail_memory::TailMemory;
+use super::waiting;
 use crate::directory::submission::Registration;
 use crate::error::failed;
 use crate::{LogError, RecoveryPoints, Unsynced, is_no_space};
@@ -225,6 +226,30 @@ impl Journal {
         self.0.lost.contains(dir)
     }
 
+    /// Whether records may wait for the log in `dir`, which could not take them at the replay.
+    pub fn has_records_for(&self, dir: &str) -> bool {
+        !self.0.lost.is_empty() && !waiting::files_of(&self.0.lost, dir).is_empty()
+    }
+
+    /// Writes those records to the log in `dir` of the disk `home`, durably. The log must not be opened
+    /// before that has worked, since other records would take their offsets. Returns whether it still
+    /// lacks some.
+    pub async fn hand_over_records(
+        &self,
+        home: &Arc<dyn Disk>,
+        dir: &str,
+    ) -> Result<bool, LogError> {
+        let mut lacks_records = false;
+        for path in waiting::files_of(&self.0.lost, dir) {
+            let replayed = waiting::replay(&self.0.disk, path, home, dir).await;
+            lacks_records |= replayed.map_err(failed(
+                dir,
+                "writing the records that were kept for it failed",
+            ))?;
+        }
+        Ok(lacks_records)
+    }
+
     /// Whether an earlier start has found the log in `dir` missing, and has not reported that.
     pub fn was_missing(&self, dir: &str) -> bool {
         !self.0.lost.is_empty() && self.0.lost.contains(&format!("{dir}{MISSING}"))
@@ -243,7 +268,8 @@ impl Journal {
     }
 
     /// Notes that the controller knows of the losses in the logs that were opened, so that later
-    /// starts do not report them. The missing logs among `unopened` stay in the list.
+    /// starts do not report them. The missing logs among `unopened` stay in the list, and so do the
+    /// entries that wait for their log.
     pub async fn losses_are_reported(&self, unopened: &BTreeSet<String>) -> io::Result<()> {
         let mut lines = self.listed();
         if lines.is_empty() {
@@ -254,6 +280,7 @@ impl Journal {
             line.strip_suffix(MISSING)
                 .is_some_and(|dir| unopened.contains(dir))
         });
+        lines.extend(waiting::lines_to_keep(&self.0.disk, &self.0.lost).await);
         lost::forget_opened(&self.0.disk, &self.0.other_disks, &self.0.lost, lines).await
     }
 

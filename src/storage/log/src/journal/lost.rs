@@ -15,7 +15,8 @@ use crate::files::remove_if_present;
 use crate::is_no_space;
 use crate::names::{is_deleted_dir, is_stray_dir};
 
-/// The name of the file, at the root of the log directory. It has one log's name on each line.
+/// The name of the file, at the root of the log directory. Each line begins with a log's name. What
+/// may follow a slash says that the log was missing, or where entries wait for it (`waiting`).
 pub const LOST_LOGS: &str = ".milena-journal-lost";
 /// The end of the line of a log whose folder was missing. Such a line names no folder, so releases that
 /// do not know it ignore it.
@@ -79,7 +80,7 @@ pub(super) async fn forget_opened(
     kept: BTreeSet<String>,
 ) -> io::Result<()> {
     let mut unopened = kept;
-    for dir in lost.iter().filter(|line| !line.ends_with(MISSING)) {
+    for dir in lost.iter().filter(|line| !line.contains('/')) {
         // An operator may have moved the log.
         for place in std::iter::once(disk).chain(other_disks) {
             match has_marker(place, dir).await {

@@ -25,8 +25,8 @@
 //! 6. **Only the active segment of a log with a marker has a tail** (`tail`).
 //! 7. **No entry is dropped in silence.** Kafka refuses a log with a marker. If the marker is taken
 //!    away all the same, the records that the log lacks are reported and kept (`bypassed`). The
-//!    entries of a log that was moved by hand follow it, or are kept too (`absent`). Only a folder
-//!    that the node has renamed shows that a log was deleted.
+//!    entries of a log that was moved by hand follow it (`absent`), or are kept until it is back
+//!    (`waiting`). Only a folder that the node has renamed shows that a log was deleted.
 //!
 //! One case stays ambiguous, as in the log itself: if the newest groups are corrupted before they
 //! are replayed, they look like the torn end that a crash leaves.
@@ -44,6 +44,7 @@ mod ring;
 pub(crate) mod tail;
 mod tail_memory;
 mod upkeep;
+mod waiting;
 
 pub use handle::{Journal, JournalConfig};
 pub use marker::{GUARD, is_marker, is_marker_file};

@@ -12,7 +12,7 @@ use milena_types::{Offset, TopicId};
 use super::absent::{self, Whereabouts};
 use super::bypassed::{Cause, MissingBatches};
 use super::format::{BLOCK, Cursor, Entry, FIRST_GROUP, GROUP_HEAD_LEN, GroupHead, decode_group};
-use super::marker;
+use super::{marker, waiting};
 use crate::files::checkpoint::{decode_offsets, read_bytes};
 use crate::files::partition_metadata;
 use crate::names::{LOG_STARTS, REMOTE_PART, SegmentFile, base_of, join, segment_file};
@@ -122,8 +122,9 @@ struct AbsentLog {
     groups: u64,
 }
 
-/// Replays `groups` up to the first one that cannot be read. Durable when it returns. Returns the logs
-/// that lack records, and that no other broker has served since.
+/// Replays `groups` up to the first one that cannot be read. Durable when it returns. Returns the new
+/// lines for the list of lost logs: the logs that lack records, unless another broker has served them
+/// since, and the files with entries that wait for their log.
 pub(super) async fn replay(
     disk: &Arc<dyn Disk>,
     points: &RecoveryPoints,
@@ -164,9 +165,7 @@ pub(super) async fn replay(
         }
     }
     for (dir, log) in absent {
-        if follow(disk, other_disks, &dir, &log, groups).await? {
-            cut_short.push(dir);
-        }
+        cut_short.extend(follow(disk, other_disks, &dir, &log, groups).await?);
     }
     if segments.is_empty() {
         return Ok(cut_short);
@@ -185,18 +184,18 @@ pub(super) async fn replay(
 }
 
 /// Brings the entries of `log`, which is no longer in `dir` of `disk`, to its new place, or else keeps
-/// them. Returns whether it lacks records. `groups` are read to their end.
+/// them. Returns its lines for the list of lost logs. `groups` are read to their end.
 async fn follow(
     disk: &Arc<dyn Disk>,
     other_disks: &[Arc<dyn Disk>],
     dir: &str,
     log: &AbsentLog,
     groups: &Groups<'_>,
-) -> io::Result<bool> {
+) -> io::Result<Vec<String>> {
     let entries = &log.entries;
     let run = groups.run;
     let Some(newest) = entries.last() else {
-        return Ok(false);
+        return Ok(Vec::new());
     };
     let topic_id = newest.place.topic_id;
 
@@ -205,43 +204,52 @@ async fn follow(
     match absent::find(disk, other_disks, (dir, topic_id), run, removed_at).await? {
         Whereabouts::Removed => {
             reachable!("journal: it named a log that was deleted");
-            return Ok(false);
+            return Ok(Vec::new());
         }
         // The error of another disk must not cost this one its start.
-        Whereabouts::MovedTo(other) => match replay_on(&other, dir, log, run).await {
-            Ok(lacks_records) => return Ok(lacks_records),
-            Err(error) => {
-                tracing::warn!(directory = other.path(), log = dir, %error, "the journal could not be replayed there");
+        Whereabouts::MovedTo(other) => {
+            match replay_on(&other, dir, entries, log.start, run).await {
+                Ok(lacks_records) => {
+                    return Ok(Vec::from_iter(lacks_records.then(|| dir.to_owned())));
+                }
+                Err(error) => {
+                    tracing::warn!(directory = other.path(), log = dir, %error, "the journal could not be replayed there");
+                }
             }
-        },
+        }
         Whereabouts::Away => {}
     }
 
+    let is_own = |entry: &&Entry| entry.place.topic_id == topic_id;
+    let own = Vec::from_iter(entries.iter().filter(is_own));
     let mut missing = MissingBatches::default();
-    for entry in entries {
-        if entry.place.topic_id == topic_id {
-            missing.compare(entry, None).await?;
-        }
+    for entry in &own {
+        missing.compare(entry, None).await?;
     }
-    missing.keep(disk, dir, run, Cause::Away).await
+
+    let marker = newest.place.marker;
+    let Some(records) = missing.keep(disk, dir, marker, Cause::Away).await? else {
+        return Ok(Vec::new());
+    };
+    let mut lines = vec![dir.to_owned()];
+    lines.extend(waiting::keep(disk, dir, &records, &own, run).await?);
+    Ok(lines)
 }
 
-/// Replays the entries of `moved` into `dir` of another `disk`, durably. Returns whether the log lacks
-/// records.
-async fn replay_on(
+/// Replays `entries` into the log that was moved to `dir` of `disk`, durably. It began at `old_start` in
+/// its old place. Returns whether it lacks records.
+pub(super) async fn replay_on(
     disk: &Arc<dyn Disk>,
     dir: &str,
-    moved: &AbsentLog,
+    entries: &[Entry],
+    old_start: Offset,
     run: u64,
 ) -> io::Result<bool> {
     // That directory deals with a damaged checkpoint when it is opened.
     let checkpoint = read_bytes(disk, LOG_STARTS).await?.unwrap_or_default();
     let starts = decode_offsets(&String::from_utf8_lossy(&checkpoint)).unwrap_or_default();
-    let start = moved
-        .start
-        .max(starts.get(dir).copied().unwrap_or_default());
+    let start = old_start.max(starts.get(dir).copied().unwrap_or_default());
 
-    let entries = &moved.entries;
     let found = NamedLog::read(disk, dir, start).await?;
     let mut log = found.ok_or(io::ErrorKind::NotFound)?;
     // Only some files may have been moved, or the log was opened there without this journal.
@@ -311,8 +319,8 @@ impl NamedLog {
     async fn keep_missing(self, disk: &Arc<dyn Disk>, dir: &str, run: u64) -> io::Result<bool> {
         // Without the guard, Kafka has run on this log, and the replicas have agreed on their records
         // since. With the guard, this replica must not lead the others.
-        let lacks_records = self.missing.keep(disk, dir, run, Cause::Changed).await?;
-        Ok(lacks_records && self.files.contains(marker::GUARD))
+        let kept = self.missing.keep(disk, dir, run, Cause::Changed).await?;
+        Ok(kept.is_some() && self.files.contains(marker::GUARD))
     }
 
     /// Whether the marker of `entry` is gone, and its witness is not.

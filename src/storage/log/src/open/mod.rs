@@ -191,7 +191,10 @@ impl Log {
         warn_about_unknown_files(dir, entries);
 
         let bases = of_kind(entries, SegmentFile::Log);
-        let is_clean = files.topic_id.is_some() && points.was_closed_cleanly(dir);
+
+        // Closing a log removes its marker. A folder that has one was away during the clean stop.
+        let has_marker = entries.iter().any(|entry| marker::is_marker(&entry.name));
+        let is_clean = files.topic_id.is_some() && !has_marker && points.was_closed_cleanly(dir);
 
         let recorded_start = points.log_starts().get(dir).unwrap_or(Offset::ZERO);
         let mut fallback = None;
