@@ -306,6 +306,8 @@ fn after_return(story: Story, folder: &[(String, Vec<u8>)]) -> Story {
         journal, mounted, ..
     } = &story.process;
     block_on(journal.hand_over_records(mounted, DIR)).unwrap();
+    block_on(story.process.open(DIR)).unwrap();
+    block_on(journal.forget_returned_records(mounted, DIR, Offset::ZERO));
     story
 }
 
@@ -320,6 +322,33 @@ fn a_folder_that_comes_back_gets_the_records_that_were_kept_for_it() {
         !paths.iter().any(|path| path.contains("-stray")),
         "{paths:?}"
     );
+}
+
+#[test]
+fn the_kept_records_stay_aside_if_an_older_copy_of_the_folder_comes_back() {
+    let (story, mut folder) = with_a_folder_away();
+    let (_, segment) = folder.iter_mut().find(|(path, _)| path == SEGMENT).unwrap();
+    segment.clear();
+
+    let story = after_return(story, &folder);
+    let paths = story.disk.paths();
+    assert!(
+        paths.iter().any(|path| path.contains("-stray/")),
+        "{paths:?}"
+    );
+}
+
+#[test]
+fn a_log_that_is_away_stays_listed_as_lost_until_it_was_opened() {
+    let story = Story::new(ROOMY);
+    story.commit(&mut story.busy_log(DIR), "acknowledged");
+    story.disk.power_loss_losing_all();
+    story.disk.control.take_folder(DIR);
+
+    let story = Story::on(story.disk, ROOMY);
+    let unopened = BTreeSet::from([DIR.to_owned()]);
+    block_on(story.process.journal.losses_are_reported(&unopened)).unwrap();
+    assert!(story.after_power_loss().has_lost(DIR));
 }
 
 #[test]

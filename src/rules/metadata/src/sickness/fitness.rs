@@ -17,7 +17,7 @@ pub(crate) enum Fitness {
 }
 
 impl Fitness {
-    /// That of a replica which `case` affects.
+    /// The fitness of a replica that `case` affects.
     pub(crate) fn under(case: &Sidelined) -> Fitness {
         match case.sickness {
             // Joining its ISRs is how it shows that the loop has ended.

@@ -7,12 +7,12 @@ pub(crate) mod log_directory;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use milena_log::LogError;
+use milena_log::{Log, LogConfig, LogError, LogFiles, RecoveryReport};
 use milena_metadata::directory;
 use milena_probe::{always, sometimes};
 use milena_runtime::sync::Notify;
 use milena_runtime::{Runtime, Shared, Signal};
-use milena_types::{DirectoryId, TopicPartition};
+use milena_types::{DirectoryId, Offset, Timestamp, TopicPartition};
 
 use crate::log_directories::log_directory::LogDirectory;
 
@@ -187,25 +187,45 @@ impl LogDirectories {
         !self.offline_at_start.is_empty() || !self.failed_ids().is_empty()
     }
 
-    /// Whether any journal may have kept records for the log `dir`, which was away at its replay.
-    pub(crate) fn has_records_for(&self, dir: &str) -> bool {
+    /// Whether any journal knows that the log `dir` may lack records. The log may have been moved by hand,
+    /// away from the journal that it used.
+    pub(crate) fn has_lost(&self, dir: &str) -> bool {
         let mut journals = self.all().iter().map(LogDirectory::journal);
-        journals.any(|journal| journal.has_records_for(dir))
+        journals.any(|journal| journal.has_lost(dir))
     }
 
-    /// Gives those records to the log `dir` in `home`. Call it before the log is opened. Returns whether a
-    /// journal knows that the log lacks records. It may have been moved away from that journal by hand.
-    pub(crate) async fn complete_log(
+    /// Opens the log `dir` in `home`, after it has got the records that were kept for it. With `files`, an
+    /// idle log is opened without a sync.
+    pub(crate) async fn open_log(
         &self,
         home: &LogDirectory,
         dir: &str,
-    ) -> Result<bool, LogError> {
-        let mut lacks_records = false;
-        for journal in self.all().iter().map(LogDirectory::journal) {
-            lacks_records |= journal.hand_over_records(home.disk(), dir).await?;
-            lacks_records |= journal.has_lost(dir);
+        files: Option<LogFiles>,
+        config: LogConfig,
+        now: Timestamp,
+    ) -> Result<(Log, RecoveryReport), LogError> {
+        let disk = home.disk();
+        let journals = || self.all().iter().map(LogDirectory::journal);
+        let mut has_got_records = false;
+        for journal in journals() {
+            has_got_records |= journal.hand_over_records(disk, dir).await?;
         }
-        Ok(lacks_records)
+
+        let (log, report) = match files.filter(|_| !has_got_records) {
+            Some(files) => Log::open_lazily(disk, home.points(), dir, files, config, now).await?,
+            None => Log::open_with(disk, home.points(), dir, config, now).await?,
+        };
+
+        // The start of any other log says nothing about the kept records, which may be the last copy.
+        let start = if has_got_records {
+            log.log_start_offset().offset()
+        } else {
+            Offset::ZERO
+        };
+        for journal in journals() {
+            journal.forget_returned_records(disk, dir, start).await;
+        }
+        Ok((log, report))
     }
 
     /// The directory that an id in the metadata refers to. A replica whose log does not open is

@@ -169,16 +169,7 @@ impl LogOpening {
         };
         let was_missing = directory.is_missing(&wanted.name.to_string());
         let lacks_journal = exists && self.has_left_its_journal(&directory, wanted).await;
-
-        let dir = wanted.name.to_string();
-        let lacks_records = exists && self.directories.complete_log(&directory, &dir).await?;
-
-        // Files that were read before the log got its records are outdated.
-        let is_listed_whole = !self.directories.has_records_for(&dir);
-        let files = wanted
-            .files_in(&directory)
-            .filter(|_| is_listed_whole)
-            .cloned();
+        let files = wanted.files_in(&directory).cloned();
         let mut opened = self
             .open_or_create(&directory, wanted, exists, files, config)
             .await;
@@ -210,7 +201,7 @@ impl LogOpening {
         }
 
         let should_exist = is_created && !wanted.replica.is_new;
-        let was_cut_short = !is_created && lacks_records;
+        let was_cut_short = !is_created && self.directories.has_lost(log.dir());
         let was_replaced =
             directory.is_new_for(log.dir()) || self.was_on_replaced_disk(wanted.replica);
 
@@ -390,8 +381,6 @@ impl LogOpening {
         files: Option<LogFiles>,
         config: LogConfig,
     ) -> Result<(Log, bool), OutOfService> {
-        let disk = directory.disk();
-        let points = directory.points();
         let dir: String = wanted.name.to_string();
         let topic_id: TopicId = wanted.id.topic_id;
         if !exists {
@@ -399,10 +388,10 @@ impl LogOpening {
         }
 
         let now = self.runtime.clock.wall();
-        let opened = match files {
-            Some(files) => Log::open_lazily(disk, points, &dir, files, config, now).await,
-            None => Log::open_with(disk, points, &dir, config, now).await,
-        };
+        let opened = self
+            .directories
+            .open_log(directory, &dir, files, config, now)
+            .await;
         let (log, report) = match opened {
             Ok(opened) => opened,
             // A crash interrupted its creation.

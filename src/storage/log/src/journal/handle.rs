@@ -232,22 +232,32 @@ impl Journal {
     }
 
     /// Writes those records to the log in `dir` of the disk `home`, durably. The log must not be opened
-    /// before that has worked, since other records would take their offsets. Returns whether it still
-    /// lacks some.
+    /// before that has worked, since other records would take their offsets. Returns whether any were for it.
     pub async fn hand_over_records(
         &self,
         home: &Arc<dyn Disk>,
         dir: &str,
     ) -> Result<bool, LogError> {
-        let mut lacks_records = false;
+        let mut has_any = false;
         for path in waiting::files_of(&self.0.lost, dir) {
             let replayed = waiting::replay(&self.0.disk, path, home, dir).await;
-            lacks_records |= replayed.map_err(failed(
+            has_any |= replayed.map_err(failed(
                 dir,
-                "writing the records that were kept for it failed",
+                "returning the records that were kept for it failed",
             ))?;
         }
-        Ok(lacks_records)
+        Ok(has_any)
+    }
+
+    /// Removes the kept records that the log in `dir` of the disk `home` has, now that it is open. Those
+    /// below `start` do not count.
+    pub async fn forget_returned_records(&self, home: &Arc<dyn Disk>, dir: &str, start: Offset) {
+        let disk = &self.0.disk;
+        for path in waiting::files_of(&self.0.lost, dir) {
+            if let Err(error) = waiting::remove_if_returned(disk, path, home, dir, start).await {
+                tracing::warn!(directory = disk.path(), %error, "`{path}` stays until the next start");
+            }
+        }
     }
 
     /// Whether an earlier start has found the log in `dir` missing, and has not reported that.
@@ -268,7 +278,7 @@ impl Journal {
     }
 
     /// Notes that the controller knows of the losses in the logs that were opened, so that later
-    /// starts do not report them. The missing logs among `unopened` stay in the list, and so do the
+    /// starts do not report them. The logs among `unopened` stay in the list, and so do the
     /// entries that wait for their log.
     pub async fn losses_are_reported(&self, unopened: &BTreeSet<String>) -> io::Result<()> {
         let mut lines = self.listed();
@@ -276,10 +286,7 @@ impl Journal {
             return Ok(());
         }
 
-        lines.retain(|line| {
-            line.strip_suffix(MISSING)
-                .is_some_and(|dir| unopened.contains(dir))
-        });
+        lines.retain(|line| unopened.contains(line.strip_suffix(MISSING).unwrap_or(line)));
         lines.extend(waiting::lines_to_keep(&self.0.disk, &self.0.lost).await);
         lost::forget_opened(&self.0.disk, &self.0.other_disks, &self.0.lost, lines).await
     }

@@ -194,7 +194,7 @@ impl Log {
 
         // Closing a log removes its marker. A folder that has one was away during the clean stop.
         let has_marker = entries.iter().any(|entry| marker::is_marker(&entry.name));
-        let is_clean = files.topic_id.is_some() && !has_marker && points.was_closed_cleanly(dir);
+        let is_clean = files.topic_id.is_some() && points.was_closed_cleanly(dir) && !has_marker;
 
         let recorded_start = points.log_starts().get(dir).unwrap_or(Offset::ZERO);
         let mut fallback = None;
