@@ -483,6 +483,9 @@ impl Log {
     }
 
     pub(crate) fn check_invariants(&mut self) {
+        let of_producers = self.producers.violation.take();
+        self.violation = self.violation.take().or(of_producers);
+
         self.contained(|log| log.verify_offsets());
         self.check_derived_state();
     }

@@ -811,6 +811,11 @@ impl Opener<'_> {
             found.states.push((end, found.producers.clone()));
         }
 
+        // A later opening would trust the snapshot of a state that has broken an invariant.
+        found
+            .states
+            .retain(|(_, producers)| producers.violation.is_none());
+
         let rewritten = found.states.iter().map(|(offset, _)| *offset).collect();
         let mut obsolete: Vec<Offset> = in_doubt.difference(&rewritten).copied().collect();
         obsolete.extend(snapshots::strays(&found.snapshots, &bases));

@@ -16,7 +16,7 @@ mod transactions;
 use std::collections::BTreeMap;
 
 use milena_batch::{Batch, BatchHeader, EndMarker, Limits, read_end_marker};
-use milena_probe::{expensive, verify};
+use milena_probe::{Violation, contain, expensive, verify};
 use milena_types::{Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 pub use entry::{BATCHES_RETAINED, BatchMetadata, NO_COORDINATOR_EPOCH, ProducerEntry};
@@ -101,6 +101,9 @@ fn end_marker(batch: &Batch) -> Option<EndMarker> {
 pub struct Producers {
     entries: BTreeMap<ProducerId, ProducerEntry>,
     transactions: Transactions,
+    /// The first invariant that broke while the state was rebuilt from batches. The log that gets this
+    /// state takes it over.
+    pub(crate) violation: Option<Violation>,
 }
 
 /// What a view of a log tells about its producers.
@@ -151,7 +154,9 @@ impl Producers {
         let mut pending = self.start_append();
         pending.learn(self, batch, base, now);
         let ended = pending.ended().first().copied();
-        self.apply(pending);
+
+        let ((), violation) = contain(|| self.apply(pending));
+        self.violation = self.violation.take().or(violation);
         ended
     }
 
