@@ -197,7 +197,7 @@ impl Survey<'_> {
 
         let named = PlanPartition::named(&replica.partition.name);
         if let Some(tp) = named.filter(|tp| usize::from(tp.topic) < self.plan().topics.len()) {
-            self.add_consumers(replica, tp);
+            self.add_consumers(replica, tp, all);
             self.add_tiering(replica, tp);
         }
     }
@@ -285,7 +285,7 @@ impl Survey<'_> {
         }
     }
 
-    fn add_consumers(&mut self, leader: &Replica, tp: PlanPartition) {
+    fn add_consumers(&mut self, leader: &Replica, tp: PlanPartition, all: &[Replica]) {
         let RunContext {
             cluster, progress, ..
         } = self.context;
@@ -293,8 +293,19 @@ impl Survey<'_> {
         let partitions = u32::from(plan.topics[usize::from(tp.topic)].partitions);
         let end = leader.standing.high_watermark.offset();
 
+        let topic_id = leader.partition.id.topic_id;
+        let leaders = all.iter().filter(|replica| {
+            replica.partition.id.topic_id == topic_id && replica.standing.leads.is_some()
+        });
+        let has_all_leaders = leaders.count() >= partitions as usize;
+
         for (index, reader) in (0..).zip(&plan.readers) {
-            let follows = matches!(reader.kind, ReaderKind::Tail | ReaderKind::Session);
+            // A consumer that asks each partition in turn waits for one that has no leader.
+            let follows = match reader.kind {
+                ReaderKind::Tail => has_all_leaders,
+                ReaderKind::Session => true,
+                ReaderKind::Reread | ReaderKind::Offsets => false,
+            };
             let is_behind = end > plan.first_offset() && !progress.has_reached(index, tp, end);
             if !follows || reader.topic != tp.topic || !is_behind {
                 continue;
