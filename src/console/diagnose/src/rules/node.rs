@@ -139,9 +139,10 @@ fn set_aside(node: &str, facts: &NodeFacts) -> Option<Finding> {
     };
 
     let cause = "a leader lacked them, as after an unclean election, with an old copy of a volume, or \
-         after it replaced a sick leader that took records with acks=1";
-    let advice = "on that machine, `milena cluster aside list` finds them and `read` prints them; \
-                  produce those that you need again, and remove the files";
+         after it replaced a sick leader that took records with acks=1; or their log was away after a kill";
+    let advice = "if a disk or a log is away, bring it back first, and the log gets its records. \
+                  Otherwise, on that machine, `milena cluster aside list` finds them and `read` \
+                  prints them; produce those that you need again, and remove the files";
     Some(Finding::warning("records-set-aside", what, advice).because(Some(cause.to_owned())))
 }
 

@@ -448,7 +448,8 @@ fn explain<'a>(error: PlacementError, path: impl Fn(DirectoryId) -> &'a str) -> 
             format!(
                 "it is in a log directory that is offline, and the copy in `{copy}` may be \
                  outdated: repair that directory, or remove it from log.dirs if the copy is the \
-                 right one, and start the node again"
+                 right one, and start the node again. If the log was moved after a kill, its last \
+                 records are only in the journal of that directory"
             )
         }
         PlacementError::MaybeOffline => {

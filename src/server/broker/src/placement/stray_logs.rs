@@ -273,8 +273,8 @@ impl StrayLogs {
             RootEntry::Stray if names::is_rescue_dir(&dir) => {
                 tracing::warn!(
                     directory,
-                    "`{dir}` may have the last copy of acknowledged records that a leader lacked: \
-                     `milena cluster aside read` prints them"
+                    "`{dir}` may have the last copy of acknowledged records that a leader lacked, or \
+                     that wait for their log to come back: `milena cluster aside read` prints them"
                 );
                 Outcome::Left
             }
