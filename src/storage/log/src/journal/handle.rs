@@ -18,7 +18,7 @@ use super::marker;
 use super::recover::recover;
 use super::ring::Ring;
 use super::tail_memory::TailMemory;
-use super::waiting;
+use super::{returned, waiting};
 use crate::directory::submission::Registration;
 use crate::error::failed;
 use crate::{LogError, RecoveryPoints, Unsynced, is_no_space};
@@ -240,7 +240,7 @@ impl Journal {
     ) -> Result<bool, LogError> {
         let mut has_any = false;
         for path in waiting::files_of(&self.0.lost, dir) {
-            let replayed = waiting::replay(&self.0.disk, path, home, dir).await;
+            let replayed = returned::replay(&self.0.disk, path, home, dir).await;
             has_any |= replayed.map_err(failed(
                 dir,
                 "returning the records that were kept for it failed",
@@ -254,7 +254,7 @@ impl Journal {
     pub async fn forget_returned_records(&self, home: &Arc<dyn Disk>, dir: &str, start: Offset) {
         let disk = &self.0.disk;
         for path in waiting::files_of(&self.0.lost, dir) {
-            if let Err(error) = waiting::remove_if_returned(disk, path, home, dir, start).await {
+            if let Err(error) = returned::remove_if_complete(disk, path, home, dir, start).await {
                 tracing::warn!(directory = disk.path(), %error, "`{path}` stays until the next start");
             }
         }

@@ -40,6 +40,7 @@ mod lost;
 pub(crate) mod marker;
 mod recover;
 mod replay;
+mod returned;
 mod ring;
 pub(crate) mod tail;
 mod tail_memory;

@@ -1,25 +1,18 @@
 //! The entries that wait for their log. When the journal was replayed, its folder was away, perhaps on a
 //! disk that was not mounted, or its new disk refused them. They are kept beside its records (`bypassed`),
-//! as one group of the journal, and the list of lost logs names that file. They are replayed just before
-//! the log is opened, and it stays closed until that has worked. The files go once the
-//! open log has the records.
+//! as one group of the journal, and the list of lost logs names that file. `returned` gives them back.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use milena_probe::reachable;
 use milena_runtime::{Disk, Open, io};
-use milena_types::Offset;
 
-use super::bypassed::MissingBatches;
 use super::format::{Entry, GROUP_LEN_MAX, GroupBuilder, GroupHead, decode_group};
-use super::marker;
-use super::replay::replay_on;
 use crate::files::checkpoint::{read_bytes_up_to, replace};
 use crate::files::remove_if_present;
 use crate::is_no_space;
-use crate::names::{ASIDE_SUFFIX, SegmentFile, join, parent, segment_file};
+use crate::names::{ASIDE_SUFFIX, parent};
 
 /// The suffix of such a file. Otherwise it has the name of the file with its records.
 const SUFFIX: &str = ".entries";
@@ -82,83 +75,17 @@ pub(super) async fn lines_to_keep(disk: &Arc<dyn Disk>, lost: &BTreeSet<String>)
     kept
 }
 
-/// Replays the file `path` of `disk` into the log `dir` of the disk `home`, durably. Returns false if that
-/// log is another one, or has left the journal, or if the file is gone or damaged.
-pub(super) async fn replay(
-    disk: &Arc<dyn Disk>,
-    path: &str,
-    home: &Arc<dyn Disk>,
-    dir: &str,
-) -> io::Result<bool> {
-    // Opening a log removes both of these files.
-    let marker_files =
-        marker_in(path).map(|number| [marker::name(number), marker::witness_name(number)]);
-    let files = home.list(dir).await?;
-    if !marker_files.is_some_and(|names| files.iter().any(|file| names.contains(&file.name))) {
-        return Ok(false);
-    }
-
-    let Some((run, entries)) = read(disk, path).await? else {
-        tracing::error!(
-            directory = disk.path(),
-            "`{dir}` may lack its last records, because `{path}` is missing or damaged"
-        );
-        return Ok(false);
-    };
-
-    // What the log cannot take is reported again, and kept in its own folder.
-    replay_on(home, dir, &entries, Offset::ZERO, run).await?;
-    Ok(true)
-}
-
-/// Removes the file `path` of `disk` and its records, if the log `dir` of the disk `home` has all of those
-/// from the offset `start` on.
-pub(super) async fn remove_if_returned(
-    disk: &Arc<dyn Disk>,
-    path: &str,
-    home: &Arc<dyn Disk>,
-    dir: &str,
-    start: Offset,
-) -> io::Result<()> {
-    let Some((_, entries)) = read(disk, path).await? else {
-        return Ok(());
-    };
-
-    // The log had synced the entries with earlier markers, and may have changed their records since.
-    let marker = marker_in(path);
-    let mut missing = MissingBatches::default();
-    for entry in &entries {
-        if Some(entry.place.marker) != marker || entry.place.end <= start {
-            continue;
-        }
-
-        let name = segment_file(entry.place.segment, SegmentFile::Log);
-        match home.open(&join(dir, &name), Open::Read).await {
-            Ok(segment) => missing.compare(entry, Some(&segment)).await?,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-            Err(error) => return Err(error),
-        }
-    }
-    if !missing.is_empty() {
-        return Ok(());
-    }
-
-    reachable!("journal: a log got the records that had waited for it");
-    tracing::info!(
-        directory = home.path(),
-        "`{dir}` has got the records that were kept for it"
-    );
-    remove(disk, path).await
-}
-
 /// The number of the log's marker, with which the name of the file `path` ends.
-fn marker_in(path: &str) -> Option<u64> {
+pub(super) fn marker_in(path: &str) -> Option<u64> {
     let (_, number) = path.strip_suffix(SUFFIX)?.rsplit_once('-')?;
     number.parse().ok()
 }
 
 /// The journal's run and the entries in the file `path`. `None` if it is gone or damaged.
-async fn read(disk: &Arc<dyn Disk>, path: &str) -> io::Result<Option<(u64, Vec<Entry>)>> {
+pub(super) async fn read(
+    disk: &Arc<dyn Disk>,
+    path: &str,
+) -> io::Result<Option<(u64, Vec<Entry>)>> {
     let read = read_bytes_up_to(disk, path, GROUP_LEN_MAX).await;
     let padded = read.map_err(|error| {
         let directory = disk.path();
@@ -178,7 +105,7 @@ fn decode(padded: Bytes) -> Option<(u64, Vec<Entry>)> {
 }
 
 /// Removes the file `path`, the one with its records, and their folder, durably.
-async fn remove(disk: &Arc<dyn Disk>, path: &str) -> io::Result<()> {
+pub(super) async fn remove(disk: &Arc<dyn Disk>, path: &str) -> io::Result<()> {
     let stem = path.trim_end_matches(SUFFIX);
     remove_if_present(disk, &format!("{stem}{ASIDE_SUFFIX}")).await?;
     remove_if_present(disk, path).await?;

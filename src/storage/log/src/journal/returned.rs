@@ -1,0 +1,82 @@
+//! A log that is back gets the entries that were kept for it (`waiting`). They are replayed just before it
+//! is opened, and it stays closed until that has worked. Their files go once the open log has the records.
+
+use std::sync::Arc;
+
+use milena_probe::reachable;
+use milena_runtime::{Disk, Open, io};
+use milena_types::Offset;
+
+use super::bypassed::MissingBatches;
+use super::replay::replay_on;
+use super::{marker, waiting};
+use crate::names::{SegmentFile, join, segment_file};
+
+/// Replays the file `path` of `disk` into the log `dir` of the disk `home`, durably. Returns false if that
+/// log is another one, or has left the journal, or if the file is gone or damaged.
+pub(super) async fn replay(
+    disk: &Arc<dyn Disk>,
+    path: &str,
+    home: &Arc<dyn Disk>,
+    dir: &str,
+) -> io::Result<bool> {
+    // Opening a log removes both of these files.
+    let marker_files =
+        waiting::marker_in(path).map(|number| [marker::name(number), marker::witness_name(number)]);
+    let files = home.list(dir).await?;
+    if !marker_files.is_some_and(|names| files.iter().any(|file| names.contains(&file.name))) {
+        return Ok(false);
+    }
+
+    let Some((run, entries)) = waiting::read(disk, path).await? else {
+        tracing::error!(
+            directory = disk.path(),
+            "`{dir}` may lack its last records, because `{path}` is missing or damaged"
+        );
+        return Ok(false);
+    };
+
+    // What the log cannot take is reported again, and kept in its own folder.
+    replay_on(home, dir, &entries, Offset::ZERO, run).await?;
+    Ok(true)
+}
+
+/// Removes the file `path` of `disk` and its records, if the log `dir` of the disk `home` has all of those
+/// from the offset `start` on.
+pub(super) async fn remove_if_complete(
+    disk: &Arc<dyn Disk>,
+    path: &str,
+    home: &Arc<dyn Disk>,
+    dir: &str,
+    start: Offset,
+) -> io::Result<()> {
+    let Some((_, entries)) = waiting::read(disk, path).await? else {
+        return Ok(());
+    };
+
+    // The log had synced the entries with earlier markers, and may have changed their records since.
+    let marker = waiting::marker_in(path);
+    let mut missing = MissingBatches::default();
+    for entry in &entries {
+        if Some(entry.place.marker) != marker || entry.place.end <= start {
+            continue;
+        }
+
+        let name = segment_file(entry.place.segment, SegmentFile::Log);
+        match home.open(&join(dir, &name), Open::Read).await {
+            Ok(segment) => missing.compare(entry, Some(&segment)).await?,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            Err(error) => return Err(error),
+        }
+    }
+    if !missing.is_empty() {
+        return Ok(());
+    }
+
+    reachable!("journal: a log got the records that had waited for it");
+    tracing::info!(
+        directory = home.path(),
+        "`{dir}` has got the records that were kept for it"
+    );
+    waiting::remove(disk, path).await
+}
