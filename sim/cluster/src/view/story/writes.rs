@@ -296,7 +296,14 @@ impl Narrator<'_> {
                     continue;
                 }
                 Some(other) if other.content != record.content => {
-                    format!("has {} at offset {offset}", name(other))
+                    let is_same_producer =
+                        record.producer >= 0 && other.producer == record.producer;
+                    let hint = if is_same_producer && place.is_none() {
+                        ", from the same producer. If both have the same sequence number, this counts as a retry"
+                    } else {
+                        ""
+                    };
+                    format!("has {} at offset {offset}{hint}", name(other))
                 }
                 None if offset >= own.offsets.end => format!("ends before offset {offset}"),
                 _ => continue,
