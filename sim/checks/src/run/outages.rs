@@ -280,6 +280,28 @@ impl Watch {
         }
     }
 
+    /// Whether node `index` is one of several, and its stop may wait for a client that is frozen or has lost
+    /// power. It has left its ISRs by then, so it is as good as down.
+    fn is_held_in_its_stop(&self, index: usize) -> bool {
+        let is_member = |machine: &Node| {
+            self.members
+                .iter()
+                .any(|member| member.node.index() == machine.index())
+        };
+        let is_silent_client = |machine: &Node| {
+            machine.is_silent() && machine.incarnation() > 0 && !is_member(machine)
+        };
+        self.members.len() > 1
+            && self.members[index].is_stopping()
+            && self
+                .context
+                .cluster
+                .world
+                .nodes()
+                .iter()
+                .any(is_silent_client)
+    }
+
     /// A log that a `buggify!` site holds up explains the waits for it, until the delay ends.
     fn note_delayed_logs(&mut self) {
         let context = &self.context;
@@ -343,7 +365,7 @@ impl Watch {
 
         let out = (0..now.nodes.len()).filter(|index| {
             let node = &now.nodes[*index];
-            !node.serves || node.is_silent
+            !node.serves || node.is_silent || self.is_held_in_its_stop(*index)
         });
         let broken = Broken {
             dead: out.chain(context.failing_nodes()).collect(),
