@@ -268,38 +268,32 @@ impl Watch {
         }
     }
 
-    /// A stop waits a while for a client that reads no replies, and nobody takes over from the only broker.
+    /// Nobody takes over from the only broker while it stops.
     fn note_draining(&self) {
         let cluster = &self.context.cluster;
-        let is_frozen = |machine: &Node| machine.is_up() && machine.is_silent();
         if cluster.plan().nodes == 1
-            && cluster.members().any(|member| member.is_stopping())
-            && cluster.world.nodes().iter().any(is_frozen)
+            && cluster
+                .members()
+                .any(|member| self.is_held_in_its_stop(&member))
         {
             self.context.disrupt(Scope::All, INTERVAL);
         }
     }
 
-    /// Whether node `index` is one of several, and its stop may wait for a client that is frozen or has lost
-    /// power. It has left its ISRs by then, so it is as good as down.
-    fn is_held_in_its_stop(&self, index: usize) -> bool {
-        let is_member = |machine: &Node| {
+    /// Whether `member` stops, and may wait a while for a client that takes no replies: one that is frozen,
+    /// has lost power, or is cut off.
+    fn is_held_in_its_stop(&self, member: &Cluster) -> bool {
+        let is_client = |machine: &&Node| {
             self.members
                 .iter()
-                .any(|member| member.node.index() == machine.index())
+                .all(|any| any.node.index() != machine.index())
         };
-        let is_silent_client = |machine: &Node| {
-            machine.is_silent() && machine.incarnation() > 0 && !is_member(machine)
+        let is_deaf = |client: &Node| {
+            // A machine is off until its first start, and that is no fault.
+            (client.is_silent() && client.incarnation() > 0)
+                || member.world.is_blocked(&member.node, client)
         };
-        self.members.len() > 1
-            && self.members[index].is_stopping()
-            && self
-                .context
-                .cluster
-                .world
-                .nodes()
-                .iter()
-                .any(is_silent_client)
+        member.is_stopping() && member.world.nodes().iter().filter(is_client).any(is_deaf)
     }
 
     /// A log that a `buggify!` site holds up explains the waits for it, until the delay ends.
@@ -365,7 +359,9 @@ impl Watch {
 
         let out = (0..now.nodes.len()).filter(|index| {
             let node = &now.nodes[*index];
-            !node.serves || node.is_silent || self.is_held_in_its_stop(*index)
+            // One of several brokers has left its ISRs when it stops, so it is as good as down.
+            let is_held = plan.nodes > 1 && self.is_held_in_its_stop(&self.members[*index]);
+            !node.serves || node.is_silent || is_held
         });
         let broken = Broken {
             dead: out.chain(context.failing_nodes()).collect(),
