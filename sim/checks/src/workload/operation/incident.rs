@@ -144,6 +144,10 @@ impl Incident {
         }
     }
 
+    fn cuts_link(&self) -> bool {
+        [self.first, self.second].contains(&Trouble::CutLink)
+    }
+
     /// Whether a leader may be replaced without being asked. What that costs depends on its moment.
     fn may_fence(&self) -> bool {
         let silences = |trouble| {
@@ -200,9 +204,13 @@ async fn compare(context: &RunContext, runtime: &Runtime, incident: Incident) ->
         }
     }
     world.sleep_until(end).await;
+
+    // A broker with a cut link is fenced only if the election has put the controller behind that link.
+    let [acting, waiting] = &twins;
+    let differ_by_election =
+        acting.controller() != waiting.controller() && acting.fenced() != waiting.fenced();
     twins.iter().for_each(Twin::repair);
 
-    let [acting, waiting] = &twins;
     let [of_acting, of_waiting] = writers;
     for (one, other) in of_acting.into_iter().zip(of_waiting) {
         let (one, other) = (one.await?, other.await?);
@@ -215,7 +223,8 @@ async fn compare(context: &RunContext, runtime: &Runtime, incident: Incident) ->
         let since = acting.first_action.get().copied().unwrap_or(Duration::MAX);
         let outage = one.outage_since(since);
         let usual_outage = other.outage_since(since);
-        let has_grown = outage > usual_outage + context.cluster.plan().session();
+        let has_grown = outage > usual_outage + context.cluster.plan().session()
+            && !(differ_by_election && incident.cuts_link());
         let message = format!(
             "from the first action on, {writer} waits for {outage:.1?}, and for \
              {usual_outage:.1?} if nothing is sidelined"
@@ -304,14 +313,27 @@ impl Twin {
             .await
     }
 
+    /// The place of the broker with the active controller.
+    fn controller(&self) -> Option<usize> {
+        let is_active = |broker: &Cluster| broker.voters().is_some_and(|(_, leads)| leads);
+        self.brokers.iter().position(is_active)
+    }
+
+    /// For each broker, whether the controller has fenced it.
+    fn fenced(&self) -> Vec<bool> {
+        self.cluster.metadata().with_image(|image| {
+            let ids = self.brokers.iter().map(Cluster::node_id);
+            ids.map(|id| !image.is_active(id)).collect()
+        })
+    }
+
     /// Places the replicas alike in both clusters, as seen from their active controllers.
     async fn create_topic(&mut self, min_isr: u16) -> Checked {
         self.until("does not start", || self.cluster.serves())
             .await?;
         self.cluster.world.sleep(2 * SECOND).await;
 
-        let is_active = |broker: &Cluster| broker.voters().is_some_and(|(_, leads)| leads);
-        let active = self.brokers.iter().position(is_active);
+        let active = self.controller();
         self.brokers.rotate_left(active.unwrap_or(0));
         self.brokers.truncate(BROKERS);
 
