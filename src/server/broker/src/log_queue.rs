@@ -216,6 +216,12 @@ impl<T: Clone> LogQueue<T> {
         !self.unwanted.is_empty() || tasks.any(|task| task.kind != TaskKind::OpenDeferred)
     }
 
+    /// Whether any log that has left this node is still in its place.
+    pub(crate) fn has_deletions(&self) -> bool {
+        let mut tasks = self.current.values();
+        !self.unwanted.is_empty() || tasks.any(|task| task.kind == TaskKind::Delete)
+    }
+
     fn make_current(&mut self, task: LogTask<T>) {
         let queue = self.queues.entry(task.queue_key()).or_default();
         queue.waiting.insert((task.rank, task.id));

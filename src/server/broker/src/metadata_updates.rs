@@ -12,6 +12,7 @@
 
 mod log_changes;
 mod log_workers;
+mod snapshot_delay;
 mod unpublished;
 
 use std::collections::BTreeSet;
@@ -29,6 +30,7 @@ use milena_types::{HighWatermark, Offset, Timestamp, TopicId, TopicIdPartition, 
 use crate::broker_config::BrokerConfig;
 use crate::coordinators::Coordinators;
 use crate::log_directories::LogDirectories;
+use crate::metadata_updates::snapshot_delay::SnapshotDelay;
 use crate::metadata_updates::unpublished::Unpublished;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
@@ -97,6 +99,9 @@ impl MetadataUpdates {
         let mut history_end = None;
         let mut workers = None;
         let mut reopening = ReopenSchedule::new(self.runtime.now().monotonic);
+        let mut snapshot_delay = SnapshotDelay::default();
+        // The time of the newest record, if the image has changed since the last update.
+        let mut appended_at = None;
 
         loop {
             select! {
@@ -107,7 +112,7 @@ impl MetadataUpdates {
                         new.apply(base_offset, &records);
                         new.image.skip_to(last_offset.next());
                         if !records.is_empty() {
-                            self.offer_snapshot(metalog, &new.image, append_time);
+                            appended_at = Some(append_time);
                         }
                     }
                     Some(MetaEvent::Snapshot { id, records, .. }) => new.restore(&records, id.end),
@@ -160,20 +165,37 @@ impl MetadataUpdates {
                 .expect("the first update starts them")
                 .start_ready();
 
+            if let Some(append_time) = appended_at.take() {
+                self.offer_snapshot(metalog, &new.image, append_time, &mut snapshot_delay);
+            }
+
             if self.has_logs_to_retry(&changed).await {
                 reopening.failed(self.runtime.now().monotonic);
             }
         }
     }
 
-    /// Offers `image` to the metadata log if a snapshot is due.
-    fn offer_snapshot(&self, metalog: &MetaLog, image: &Image, append_time: Timestamp) {
-        // A controller offers its own state.
-        if self.config.server.roles.controller || image.in_transaction() {
+    /// Offers the published `image` to the metadata log if a snapshot is due.
+    fn offer_snapshot(
+        &self,
+        metalog: &MetaLog,
+        image: &Image,
+        append_time: Timestamp,
+        delay: &mut SnapshotDelay,
+    ) {
+        if !metalog.is_snapshot_due() {
             return;
         }
 
-        if metalog.is_snapshot_due() {
+        let has_deletions = self
+            .metadata
+            .log_queue()
+            .with_now(|queue| queue.has_deletions());
+        sometimes!(
+            "a snapshot of the metadata was due while logs were deleted",
+            has_deletions
+        );
+        if delay.allows(has_deletions, self.runtime.now().monotonic) {
             let state = image.clone();
             metalog.offer_snapshot(state.next_offset(), append_time, move || state.to_records());
         }

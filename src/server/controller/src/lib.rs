@@ -118,14 +118,16 @@ pub struct Controller {
 
 impl Controller {
     /// Starts the controller of node `own`. It follows `metalog` from its start and is active
-    /// whenever this node leads.
+    /// whenever this node leads. It leaves the snapshots to the node's broker if it `has_broker`, since
+    /// they must wait for the logs that the broker deletes.
     pub fn start(
         runtime: &Runtime,
         own: NodeId,
         metalog: MetaLog,
         settings: Settings,
+        has_broker: bool,
     ) -> Controller {
-        Controller::start_on(runtime, own, Arc::new(metalog), settings)
+        Controller::start_on(runtime, own, Arc::new(metalog), settings, has_broker)
     }
 
     fn start_on(
@@ -133,6 +135,7 @@ impl Controller {
         own: NodeId,
         log: Arc<dyn Log>,
         settings: Settings,
+        has_broker: bool,
     ) -> Controller {
         let (calls, waiting) = mpsc::channel(CALLS_WAITING_MAX);
         let (ended_sender, ended) = mpsc::channel(ENDED_WAITING_MAX);
@@ -146,6 +149,7 @@ impl Controller {
             summary.clone(),
             history.clone(),
             liveness,
+            has_broker,
         );
         let metrics = shell.metrics.clone();
         let round_due = shell.round_due.clone();

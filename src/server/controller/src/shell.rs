@@ -39,6 +39,8 @@ pub(crate) struct Shell {
     /// Set while this node is the active controller.
     active: Option<ActiveController>,
     liveness: BrokerLiveness,
+    /// Whether this node is also a broker, which then offers the snapshots.
+    has_broker: bool,
     /// The last reported leader.
     leader: Option<NodeId>,
     /// The only timer, and the deadline that it was set for.
@@ -63,6 +65,7 @@ impl Shell {
         summary: Shared<Image>,
         history: Shared<History>,
         liveness: BrokerLiveness,
+        has_broker: bool,
     ) -> Shell {
         Shell {
             runtime,
@@ -75,6 +78,7 @@ impl Shell {
             move_events: MoveEvents::default(),
             active: None,
             liveness,
+            has_broker,
             leader: None,
             timer: None,
             metrics: ControllerMetrics::default(),
@@ -236,7 +240,9 @@ impl Shell {
                 // Control batches do not change the image.
                 if !records.is_empty() && !self.committed.in_transaction() {
                     self.liveness.update(&self.committed);
-                    self.log.offer_snapshot(&self.committed, append_time);
+                    if !self.has_broker {
+                        self.log.offer_snapshot(&self.committed, append_time);
+                    }
                     self.record_events(append_time);
                     if records.iter().any(concerns_healing) {
                         self.follow_healing(append_time);

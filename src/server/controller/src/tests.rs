@@ -94,8 +94,13 @@ impl World {
 
         let stepped = SteppedWorld::new();
         let log = Arc::new(TestLog(Mutex::new(state)));
-        let controller =
-            Controller::start_on(&stepped.runtime(), NodeId(1), log.clone(), settings());
+        let controller = Controller::start_on(
+            &stepped.runtime(),
+            NodeId(1),
+            log.clone(),
+            settings(),
+            false,
+        );
         (
             World {
                 stepped,

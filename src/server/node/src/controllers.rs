@@ -64,7 +64,13 @@ pub(crate) fn start(
         },
     };
 
-    let controller = Controller::start(runtime, config.node_id, member.metalog.clone(), settings);
+    let controller = Controller::start(
+        runtime,
+        config.node_id,
+        member.metalog.clone(),
+        settings,
+        config.roles.broker,
+    );
     let service_config = ServiceConfig {
         cluster_id: properties.cluster_id.clone(),
         node_id: config.node_id,
