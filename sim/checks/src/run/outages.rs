@@ -314,6 +314,13 @@ impl Watch {
                 context.disrupt(Scope::Coordinators, span);
             } else if let Some(tp) = PlanPartition::named(name) {
                 context.disrupt(Scope::Partition(tp), span);
+
+                // A producer sends its topic's partitions in one request, whose reply waits for all.
+                let partitions = context.cluster.plan().partitions();
+                for neighbour in partitions.filter(|other| other.topic == tp.topic && *other != tp)
+                {
+                    context.disrupt(Scope::Partition(neighbour), span);
+                }
             }
         }
 
