@@ -216,7 +216,7 @@ impl<T: Clone> LogQueue<T> {
         !self.unwanted.is_empty() || tasks.any(|task| task.kind != TaskKind::OpenDeferred)
     }
 
-    /// Whether any log that has left this node is still in its place.
+    /// Whether the deletion of any log is queued or running.
     pub(crate) fn has_deletions(&self) -> bool {
         let mut tasks = self.current.values();
         !self.unwanted.is_empty() || tasks.any(|task| task.kind == TaskKind::Delete)

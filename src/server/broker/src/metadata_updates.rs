@@ -166,7 +166,8 @@ impl MetadataUpdates {
                 .start_ready();
 
             if let Some(append_time) = appended_at.take() {
-                self.offer_snapshot(metalog, &new.image, append_time, &mut snapshot_delay);
+                self.offer_snapshot(metalog, &new.image, append_time, &mut snapshot_delay)
+                    .await;
             }
 
             if self.has_logs_to_retry(&changed).await {
@@ -176,14 +177,16 @@ impl MetadataUpdates {
     }
 
     /// Offers the published `image` to the metadata log if a snapshot is due.
-    fn offer_snapshot(
+    async fn offer_snapshot(
         &self,
         metalog: &MetaLog,
         image: &Image,
         append_time: Timestamp,
         delay: &mut SnapshotDelay,
     ) {
-        if !metalog.is_snapshot_due() {
+        // A broker that stops deletes no more logs.
+        if !metalog.is_snapshot_due() || *self.phase.lock().await != Phase::Running {
+            *delay = SnapshotDelay::default();
             return;
         }
 

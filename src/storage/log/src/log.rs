@@ -483,8 +483,8 @@ impl Log {
     }
 
     pub(crate) fn check_invariants(&mut self) {
-        let of_producers = self.producers.violation.take();
-        self.violation = self.violation.take().or(of_producers);
+        let producer_violation = self.producers.violation.take();
+        self.violation = self.violation.take().or(producer_violation);
 
         self.contained(|log| log.verify_offsets());
         self.check_derived_state();

@@ -305,9 +305,9 @@ fn after_return(story: Story, folder: &[(String, Vec<u8>)]) -> Story {
     let Process {
         journal, mounted, ..
     } = &story.process;
-    block_on(journal.hand_over_records(mounted, DIR)).unwrap();
+    let own_files = block_on(journal.hand_over_records(mounted, DIR)).unwrap();
     block_on(story.process.open(DIR)).unwrap();
-    block_on(journal.forget_returned_records(mounted, DIR, Offset::ZERO));
+    block_on(journal.forget_returned_records(mounted, DIR, Offset::ZERO, &own_files));
     story
 }
 
@@ -352,6 +352,19 @@ fn a_log_that_is_away_stays_listed_as_lost_until_it_was_opened() {
 }
 
 #[test]
+fn the_kept_records_stay_aside_wherever_a_later_log_of_that_name_starts() {
+    let (story, _) = with_a_folder_away();
+    block_on(story.process.create(DIR)).unwrap();
+
+    let Process {
+        journal, mounted, ..
+    } = &story.process;
+    block_on(journal.forget_returned_records(mounted, DIR, Offset(1_000), &[]));
+    assert!(String::from_utf8_lossy(&story.kept().concat()).contains("acknowledged"));
+    assert!(!story.has_lost(DIR));
+}
+
+#[test]
 fn the_kept_records_outlast_a_disk_that_refuses_them() {
     let (story, folder) = with_a_folder_away();
     for (path, bytes) in &folder {
@@ -387,6 +400,7 @@ fn the_kept_records_stay_aside_if_their_entries_are_damaged() {
     story.disk.tamper(&entries, |bytes| bytes[100] ^= 1);
 
     let story = after_return(story, &folder);
+    assert!(story.has_lost(DIR));
     assert_eq!(story.values(DIR), [""; 0]);
     assert!(String::from_utf8_lossy(&story.kept().concat()).contains("acknowledged"));
 }

@@ -12,7 +12,7 @@ use milena_metadata::directory;
 use milena_probe::{always, sometimes};
 use milena_runtime::sync::Notify;
 use milena_runtime::{Runtime, Shared, Signal};
-use milena_types::{DirectoryId, Offset, Timestamp, TopicPartition};
+use milena_types::{DirectoryId, Timestamp, TopicPartition};
 
 use crate::log_directories::log_directory::LogDirectory;
 
@@ -206,24 +206,21 @@ impl LogDirectories {
     ) -> Result<(Log, RecoveryReport), LogError> {
         let disk = home.disk();
         let journals = || self.all().iter().map(LogDirectory::journal);
-        let mut has_got_records = false;
+        let mut own_files = Vec::new();
         for journal in journals() {
-            has_got_records |= journal.hand_over_records(disk, dir).await?;
+            own_files.extend(journal.hand_over_records(disk, dir).await?);
         }
 
-        let (log, report) = match files.filter(|_| !has_got_records) {
+        let (log, report) = match files.filter(|_| own_files.is_empty()) {
             Some(files) => Log::open_lazily(disk, home.points(), dir, files, config, now).await?,
             None => Log::open_with(disk, home.points(), dir, config, now).await?,
         };
 
-        // The start of any other log says nothing about the kept records, which may be the last copy.
-        let start = if has_got_records {
-            log.log_start_offset().offset()
-        } else {
-            Offset::ZERO
-        };
+        let start = log.log_start_offset().offset();
         for journal in journals() {
-            journal.forget_returned_records(disk, dir, start).await;
+            journal
+                .forget_returned_records(disk, dir, start, &own_files)
+                .await;
         }
         Ok((log, report))
     }

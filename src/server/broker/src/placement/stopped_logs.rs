@@ -87,14 +87,15 @@ impl StoppedLogs {
                     || name.starts_with(&format!("{METADATA_LOG}."))
                     || !directory.role().partitions => {}
                 RootEntry::Log(topic_id) => {
+                    let config = log_config(runtime, server, image, topic_id);
+                    let now = runtime.clock.wall();
+                    let opened = all.open_log(directory, &name, None, config, now).await;
                     if all.has_lost(&name) {
                         self.problems
                             .push(format!("{name} may have lost its end with the journal"));
                     }
 
-                    let config = log_config(runtime, server, image, topic_id);
-                    let now = runtime.clock.wall();
-                    match all.open_log(directory, &name, None, config, now).await {
+                    match opened {
                         Ok((log, _)) => self.add_log(directory, log).await?,
                         Err(error @ LogError::Io { .. }) => return Err(error),
                         Err(error) => self.problems.push(format!("{name} is left out: {error}")),

@@ -99,6 +99,8 @@ pub(super) struct Parts {
     lost: BTreeSet<String>,
     /// The lines that this process has added to their file.
     noted_missing: Shared<BTreeSet<String>>,
+    /// The logs that this process has opened without all the records that were kept for them.
+    found_short: Shared<BTreeSet<String>>,
     /// Where an operator may have moved such a log.
     other_disks: Vec<Arc<dyn Disk>>,
 }
@@ -216,14 +218,16 @@ impl Journal {
             admissions: Arc::new(Semaphore::new(ADMISSIONS_MAX)),
             lost,
             noted_missing: runtime.shared(BTreeSet::new()),
+            found_short: runtime.shared(BTreeSet::new()),
             other_disks,
         })))
     }
 
     /// Whether the log in `dir` may lack acknowledged records, because the journal was missing or
-    /// damaged at the start.
+    /// damaged at the start, or because the log could not get its records back.
     pub fn has_lost(&self, dir: &str) -> bool {
-        self.0.lost.contains(dir)
+        let is_found_short = || self.0.found_short.with_now(|logs| logs.contains(dir));
+        self.0.lost.contains(dir) || (self.has_records_for(dir) && is_found_short())
     }
 
     /// Whether records may wait for the log in `dir`, which could not take them at the replay.
@@ -232,29 +236,60 @@ impl Journal {
     }
 
     /// Writes those records to the log in `dir` of the disk `home`, durably. The log must not be opened
-    /// before that has worked, since other records would take their offsets. Returns whether any were for it.
+    /// before that has worked, since other records would take their offsets. Returns the files that were
+    /// for this log.
     pub async fn hand_over_records(
         &self,
         home: &Arc<dyn Disk>,
         dir: &str,
-    ) -> Result<bool, LogError> {
-        let mut has_any = false;
+    ) -> Result<Vec<String>, LogError> {
+        let mut own_files = Vec::new();
         for path in waiting::files_of(&self.0.lost, dir) {
             let replayed = returned::replay(&self.0.disk, path, home, dir).await;
-            has_any |= replayed.map_err(failed(
+            if replayed.map_err(failed(
                 dir,
                 "returning the records that were kept for it failed",
-            ))?;
+            ))? {
+                own_files.push(path.to_owned());
+            }
         }
-        Ok(has_any)
+        Ok(own_files)
     }
 
-    /// Removes the kept records that the log in `dir` of the disk `home` has, now that it is open. Those
-    /// below `start` do not count.
-    pub async fn forget_returned_records(&self, home: &Arc<dyn Disk>, dir: &str, start: Offset) {
+    /// Removes the kept records that the log in `dir` of the disk `home` has, now that it is open and begins
+    /// at `start`. If it lacks records of its `own_files`, it [has lost](Journal::has_lost) them.
+    pub async fn forget_returned_records(
+        &self,
+        home: &Arc<dyn Disk>,
+        dir: &str,
+        start: Offset,
+        own_files: &[String],
+    ) {
         let disk = &self.0.disk;
         for path in waiting::files_of(&self.0.lost, dir) {
-            if let Err(error) = returned::remove_if_complete(disk, path, home, dir, start).await {
+            // The file of an earlier log with this name may be the last copy, wherever this log starts.
+            let is_own = own_files.iter().any(|own| own == path);
+            let from = if is_own { start } else { Offset::ZERO };
+
+            let compared = returned::is_complete(disk, path, home, dir, from).await;
+            if is_own && !matches!(compared, Ok(true)) {
+                self.0
+                    .found_short
+                    .with_now(|logs| logs.insert(dir.to_owned()));
+            }
+
+            let removed = match compared {
+                Ok(true) => {
+                    reachable!("journal: a log got the records that had waited for it");
+                    tracing::info!(
+                        directory = home.path(),
+                        "`{dir}` has got the records that were kept for it"
+                    );
+                    waiting::remove(disk, path).await
+                }
+                other => other.map(drop),
+            };
+            if let Err(error) = removed {
                 tracing::warn!(directory = disk.path(), %error, "`{path}` stays until the next start");
             }
         }

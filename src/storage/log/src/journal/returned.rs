@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use milena_probe::reachable;
 use milena_runtime::{Disk, Open, io};
 use milena_types::Offset;
 
@@ -12,8 +11,8 @@ use super::replay::replay_on;
 use super::{marker, waiting};
 use crate::names::{SegmentFile, join, segment_file};
 
-/// Replays the file `path` of `disk` into the log `dir` of the disk `home`, durably. Returns false if that
-/// log is another one, or has left the journal, or if the file is gone or damaged.
+/// Replays the file `path` of `disk` into the log `dir` of the disk `home`, durably. Returns whether the
+/// file is for that log as it is now. The log may lack its records all the same.
 pub(super) async fn replay(
     disk: &Arc<dyn Disk>,
     path: &str,
@@ -33,7 +32,7 @@ pub(super) async fn replay(
             directory = disk.path(),
             "`{dir}` may lack its last records, because `{path}` is missing or damaged"
         );
-        return Ok(false);
+        return Ok(true);
     };
 
     // What the log cannot take is reported again, and kept in its own folder.
@@ -41,17 +40,17 @@ pub(super) async fn replay(
     Ok(true)
 }
 
-/// Removes the file `path` of `disk` and its records, if the log `dir` of the disk `home` has all of those
-/// from the offset `start` on.
-pub(super) async fn remove_if_complete(
+/// Whether the log `dir` of the disk `home` has all records of the file `path` of `disk`, from the offset
+/// `start` on.
+pub(super) async fn is_complete(
     disk: &Arc<dyn Disk>,
     path: &str,
     home: &Arc<dyn Disk>,
     dir: &str,
     start: Offset,
-) -> io::Result<()> {
+) -> io::Result<bool> {
     let Some((_, entries)) = waiting::read(disk, path).await? else {
-        return Ok(());
+        return Ok(false);
     };
 
     // The log had synced the entries with earlier markers, and may have changed their records since.
@@ -65,18 +64,9 @@ pub(super) async fn remove_if_complete(
         let name = segment_file(entry.place.segment, SegmentFile::Log);
         match home.open(&join(dir, &name), Open::Read).await {
             Ok(segment) => missing.compare(entry, Some(&segment)).await?,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
             Err(error) => return Err(error),
         }
     }
-    if !missing.is_empty() {
-        return Ok(());
-    }
-
-    reachable!("journal: a log got the records that had waited for it");
-    tracing::info!(
-        directory = home.path(),
-        "`{dir}` has got the records that were kept for it"
-    );
-    waiting::remove(disk, path).await
+    Ok(missing.is_empty())
 }

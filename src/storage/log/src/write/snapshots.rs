@@ -222,6 +222,10 @@ impl Log {
         reachable!("log: a lost snapshot was rebuilt before a deletion");
         let reason = match self.replay(offset).await? {
             Err(damage) => damage.reason,
+            Ok(ref replayed) if let Some(violation) = &replayed.producers.violation => {
+                self.violation.get_or_insert(violation.clone());
+                violation.to_string()
+            }
             Ok(replayed) => match write(&self.disk, &self.dir, offset, &replayed.producers).await {
                 Ok(_) => {
                     self.snapshots.insert(offset);

@@ -97,6 +97,10 @@ impl Log {
         }
 
         match self.replay(offset).await.map_err(unreadable)? {
+            Ok(ref replayed) if let Some(violation) = &replayed.producers.violation => {
+                self.violation.get_or_insert(violation.clone());
+                Err(unreadable(io::Error::other(violation.to_string())))
+            }
             Ok(replayed) => Ok(replayed.producers.encode_snapshot()),
             Err(damage) => Err(unreadable(io::Error::other(damage.reason))),
         }
