@@ -1,7 +1,7 @@
 //! Finds the work that waits in a cluster, for the check `starvation`. It only reads, and never
 //! waits for a node, so it does not change the run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -294,10 +294,12 @@ impl Survey<'_> {
         let end = leader.standing.high_watermark.offset();
 
         let topic_id = leader.partition.id.topic_id;
-        let leaders = all.iter().filter(|replica| {
-            replica.partition.id.topic_id == topic_id && replica.standing.leads.is_some()
-        });
-        let has_all_leaders = leaders.count() >= partitions as usize;
+        let leaders = all
+            .iter()
+            .filter(|replica| replica.standing.leads.is_some() && replica.is_connected);
+        let mut led = BTreeSet::from_iter(leaders.map(|replica| replica.partition.id));
+        led.retain(|id| id.topic_id == topic_id);
+        let has_all_leaders = led.len() >= partitions as usize;
 
         for (index, reader) in (0..).zip(&plan.readers) {
             // A consumer that asks each partition in turn waits for one that has no leader.

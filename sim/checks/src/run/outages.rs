@@ -366,8 +366,10 @@ impl Watch {
 
         let out = (0..now.nodes.len()).filter(|index| {
             let node = &now.nodes[*index];
-            // One of several brokers has left its ISRs when it stops, so it is as good as down.
-            let is_held = plan.nodes > 1 && self.is_held_in_its_stop(&self.members[*index]);
+            // One of several brokers is as good as down once its stop has taken it out of its ISRs.
+            let is_held = plan.nodes > 1
+                && !self.is_unfenced(*index)
+                && self.is_held_in_its_stop(&self.members[*index]);
             !node.serves || node.is_silent || is_held
         });
         let broken = Broken {

@@ -207,8 +207,10 @@ async fn compare(context: &RunContext, runtime: &Runtime, incident: Incident) ->
 
     // A broker with a cut link is fenced only if the election has put the controller behind that link.
     let [acting, waiting] = &twins;
-    let differ_by_election =
-        acting.controller() != waiting.controller() && acting.fenced() != waiting.fenced();
+    let controllers = acting.controller().zip(waiting.controller());
+    let differ_by_election = incident.cuts_link()
+        && controllers.is_some_and(|(one, other)| one != other)
+        && acting.fenced() != waiting.fenced();
     twins.iter().for_each(Twin::repair);
 
     let [of_acting, of_waiting] = writers;
@@ -223,16 +225,17 @@ async fn compare(context: &RunContext, runtime: &Runtime, incident: Incident) ->
         let since = acting.first_action.get().copied().unwrap_or(Duration::MAX);
         let outage = one.outage_since(since);
         let usual_outage = other.outage_since(since);
-        let has_grown = outage > usual_outage + context.cluster.plan().session()
-            && !(differ_by_election && incident.cuts_link());
+        let has_grown = outage > usual_outage + context.cluster.plan().session();
         let message = format!(
             "from the first action on, {writer} waits for {outage:.1?}, and for \
              {usual_outage:.1?} if nothing is sidelined"
         );
         world.note("incident", &message);
-        context
-            .judge
-            .check(&EARLY_ACTION, (!has_grown).then_some(()).ok_or(message));
+        if !differ_by_election {
+            context
+                .judge
+                .check(&EARLY_ACTION, (!has_grown).then_some(()).ok_or(message));
+        }
 
         let lost = acting.count_lost(&one).await?;
         let may_lose = one.acks == Acks::Leader
