@@ -193,7 +193,8 @@ impl MetadataUpdates {
         let has_deletions = self
             .metadata
             .log_queue()
-            .with_now(|queue| queue.has_deletions());
+            .with(|queue| queue.has_deletions())
+            .await;
         sometimes!(
             "a snapshot of the metadata was due while logs were deleted",
             has_deletions

@@ -226,8 +226,10 @@ impl Journal {
     /// Whether the log in `dir` may lack acknowledged records, because the journal was missing or
     /// damaged at the start, or because the log could not get its records back.
     pub fn has_lost(&self, dir: &str) -> bool {
-        let is_found_short = || self.0.found_short.with_now(|logs| logs.contains(dir));
-        self.0.lost.contains(dir) || (self.has_records_for(dir) && is_found_short())
+        if self.has_records_for(dir) && self.0.found_short.with_now(|logs| logs.contains(dir)) {
+            return true;
+        }
+        self.0.lost.contains(dir)
     }
 
     /// Whether records may wait for the log in `dir`, which could not take them at the replay.
@@ -267,15 +269,13 @@ impl Journal {
     ) {
         let disk = &self.0.disk;
         for path in waiting::files_of(&self.0.lost, dir) {
-            // The file of an earlier log with this name may be the last copy, wherever this log starts.
             let is_own = own_files.iter().any(|own| own == path);
-            let from = if is_own { start } else { Offset::ZERO };
-
-            let compared = returned::is_complete(disk, path, home, dir, from).await;
+            let compared = returned::is_complete(disk, path, home, dir, start, is_own).await;
             if is_own && !matches!(compared, Ok(true)) {
                 self.0
                     .found_short
-                    .with_now(|logs| logs.insert(dir.to_owned()));
+                    .with(|logs| logs.insert(dir.to_owned()))
+                    .await;
             }
 
             let removed = match compared {

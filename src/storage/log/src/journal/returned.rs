@@ -7,6 +7,7 @@ use milena_runtime::{Disk, Open, io};
 use milena_types::Offset;
 
 use super::bypassed::MissingBatches;
+use super::format::Entry;
 use super::replay::replay_on;
 use super::{marker, waiting};
 use crate::names::{SegmentFile, join, segment_file};
@@ -40,33 +41,45 @@ pub(super) async fn replay(
     Ok(true)
 }
 
-/// Whether the log `dir` of the disk `home` has all records of the file `path` of `disk`, from the offset
-/// `start` on.
+/// Whether the log `dir` of the disk `home` has all records of the file `path` of `disk`, or has deleted them
+/// below its `start`. `is_own` says whether the file was just replayed into this log.
 pub(super) async fn is_complete(
     disk: &Arc<dyn Disk>,
     path: &str,
     home: &Arc<dyn Disk>,
     dir: &str,
     start: Offset,
+    is_own: bool,
 ) -> io::Result<bool> {
-    let Some((_, entries)) = waiting::read(disk, path).await? else {
+    let (_, entries) = waiting::read(disk, path).await?.unwrap_or_default();
+    let Some(newest) = entries.last() else {
         return Ok(false);
     };
 
-    // The log had synced the entries with earlier markers, and may have changed their records since.
-    let marker = waiting::marker_in(path);
-    let mut missing = MissingBatches::default();
-    for entry in &entries {
-        if Some(entry.place.marker) != marker || entry.place.end <= start {
-            continue;
-        }
+    // The start of a later log with this name says nothing about these records, which may be the last copy.
+    if !is_own && !has_entry(home, dir, newest).await? {
+        return Ok(false);
+    }
 
-        let name = segment_file(entry.place.segment, SegmentFile::Log);
-        match home.open(&join(dir, &name), Open::Read).await {
-            Ok(segment) => missing.compare(entry, Some(&segment)).await?,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
-            Err(error) => return Err(error),
+    // The log had synced the entries with earlier markers, and may have changed their records since.
+    for entry in &entries {
+        let is_needed = entry.place.marker == newest.place.marker && entry.place.end > start;
+        if is_needed && !has_entry(home, dir, entry).await? {
+            return Ok(false);
         }
     }
+    Ok(true)
+}
+
+/// Whether the log `dir` of `disk` has the bytes of `entry` in their place.
+async fn has_entry(disk: &Arc<dyn Disk>, dir: &str, entry: &Entry) -> io::Result<bool> {
+    let name = segment_file(entry.place.segment, SegmentFile::Log);
+    let segment = match disk.open(&join(dir, &name), Open::Read).await {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+        opened => opened?,
+    };
+
+    let mut missing = MissingBatches::default();
+    missing.compare(entry, Some(&segment)).await?;
     Ok(missing.is_empty())
 }
