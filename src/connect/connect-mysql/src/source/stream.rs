@@ -32,6 +32,9 @@ const LINGER: Duration = Duration::from_millis(5);
 const QUIET_INTERVAL: Duration = Duration::from_secs(10);
 /// A batch ends when this much was read for it.
 const BATCH_BYTES: usize = 1 << 20;
+/// How often one row is asked for before its whole table is copied. The next statement of a migration, such
+/// as a new index, makes the server refuse a transaction that began before it.
+const ROW_ATTEMPTS: usize = 3;
 
 pub struct Stream {
     runtime: Runtime,
@@ -171,22 +174,32 @@ impl Stream {
             return Ok(());
         }
 
-        let own = Server::open(&self.runtime, &self.settings).await?;
-        let place = self.changes.snapshot_place(now_micros(&self.runtime));
-        let output = &mut self.changes.output;
-        match one_row(
-            own.connection,
-            &self.settings,
-            table,
-            &output.events,
-            &place,
-        )
-        .await
-        {
-            Ok(Some(record)) => output.records.push(record),
-            // The copier says what is wrong.
-            Ok(None) | Err(_) => self.changes.copy_here(table),
+        for _ in 0..ROW_ATTEMPTS {
+            let own = Server::open(&self.runtime, &self.settings).await?;
+            let place = self.changes.snapshot_place(now_micros(&self.runtime));
+            let output = &mut self.changes.output;
+            match one_row(
+                own.connection,
+                &self.settings,
+                table,
+                &output.events,
+                &place,
+            )
+            .await
+            {
+                Ok(Some(record)) => {
+                    output.records.push(record);
+                    return Ok(());
+                }
+                Err(Error::Retriable(reason)) => {
+                    tracing::info!("a row of {} could not be read: {reason}", table.id());
+                }
+                // The copier says what is wrong.
+                Ok(None) | Err(_) => break,
+            }
         }
+
+        self.changes.copy_here(table);
         Ok(())
     }
 
