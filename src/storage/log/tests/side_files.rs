@@ -6,7 +6,7 @@ use milena_log::producers::Producers;
 use milena_log::txn_index::{ABORTED_TXN_LEN, AbortedTxn};
 use milena_log::{Log, LogConfig, OffsetCheckpoint, Retention};
 use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
-use milena_world::{CrashDisk, block_on};
+use milena_world::{CrashDisk, DiskEffect, DiskFault, DiskOp, block_on};
 
 use crate::adoption::{marker, open, transactional};
 use crate::scrub::scrub;
@@ -193,6 +193,20 @@ fn a_wrong_producer_in_a_transaction_index_is_corrected_at_the_start() {
     disk.tamper(index, |bytes| bytes[9] ^= 1);
 
     drop(open(&disk, true).unwrap());
+    assert_eq!(disk.contents(index), right);
+}
+
+#[test]
+fn a_failed_repair_of_a_transaction_index_is_repeated() {
+    let (disk, index) = with_aborts();
+    let right = disk.contents(index);
+    disk.tamper(index, |bytes| bytes[9] ^= 1);
+
+    let no_space = DiskFault::once(DiskOp::Write, DiskEffect::Enospc).under(index);
+    disk.control.inject(no_space);
+    assert!(open(&disk, true).is_err());
+
+    drop(open(&disk, false).unwrap());
     assert_eq!(disk.contents(index), right);
 }
 

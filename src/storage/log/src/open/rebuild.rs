@@ -849,10 +849,17 @@ impl Opener<'_> {
             } else if segment.end >= self.recovery_point
                 || !self.reuse_files(segment, aborted).await?
             {
+                // Up to the recovery point, the next opening trusts a segment that has its indexes. If this
+                // one ended before the aborts were on the disk, consumers would get the aborted records.
+                segment.aborted = if segment.end <= self.recovery_point && !aborted.is_empty() {
+                    Some(self.replace_aborted(segment.base, aborted).await?)
+                } else {
+                    self.write_aborted(segment.base, aborted).await?
+                };
+
                 // above the recovery point, a readable file may not be on the disk
                 let files = IndexFiles::write(self.disk, self.dir, segment.growing()).await?;
                 segment.index = SegmentIndex::Files(files);
-                segment.aborted = self.write_aborted(segment.base, aborted).await?;
                 found.rebuilt += usize::from(segment.end < self.recovery_point);
             }
 
@@ -945,6 +952,17 @@ impl Opener<'_> {
         } else {
             DerivedFile::Other
         })
+    }
+
+    /// Replaces the transaction index of the segment at `base` in one step, durably.
+    async fn replace_aborted(&self, base: Offset, aborted: &[AbortedTxn]) -> io::Result<TxnIndex> {
+        let path = self.path(base, SegmentFile::TxnIndex);
+        let temporary = format!("{path}.tmp");
+        let index = TxnIndex::write_as(self.disk, &temporary, aborted).await?;
+        self.disk.sync(&index.handle()).await?;
+        self.disk.rename(&temporary, &path).await?;
+        self.disk.sync_dir(self.dir).await?;
+        Ok(index)
     }
 
     async fn write_aborted(
