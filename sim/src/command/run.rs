@@ -44,7 +44,7 @@ Examples:
   cargo sim run --seeds 1000 --floors --json  fail if they saw too little; one JSON value")]
 pub(super) struct Run {
     /// The number of seeds.
-    #[arg(long, default_value_t = 100)]
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
     /// The first seed.
     #[arg(long, default_value_t = 0)]

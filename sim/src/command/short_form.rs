@@ -82,7 +82,7 @@ fn counts_of(focus: Focus) -> &'static [(&'static str, &'static str)] {
 #[derive(Args)]
 pub(super) struct Seeds {
     /// The number of seeds
-    #[arg(long, default_value_t = 100)]
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: u64,
     /// The first seed
     #[arg(long, default_value_t = 0)]

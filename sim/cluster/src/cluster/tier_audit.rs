@@ -16,6 +16,7 @@ use crate::observation::{
     LocalLog, LocalSegment, StoredSegment, TierLeader, TierMode, TierSettings, TieredPartition,
 };
 use crate::plan::PlanPartition;
+use crate::plan::drills::RECOVER_QUORUM;
 use crate::plan::tiering::{COPY_DISABLE, ENABLE, LOCAL_BYTES, LOCAL_MS};
 
 /// The objects of a complete segment.
@@ -27,6 +28,8 @@ pub struct TierAudit {
     partitions: BTreeMap<PlanPartition, Known>,
     /// The objects that a broker has deleted, whether they were there or not.
     deleted_keys: BTreeSet<String>,
+    /// How often the quorum had been recovered at the last look.
+    recoveries: u64,
 }
 
 #[derive(Default)]
@@ -44,6 +47,8 @@ struct Objects {
     /// The end of the batches in its log.
     end: Offset,
     suffixes: BTreeSet<String>,
+    /// Whether a broker has deleted one of them.
+    is_half_deleted: bool,
     is_stray: bool,
 }
 
@@ -65,6 +70,7 @@ impl TierAudit {
         }
 
         self.follow_bucket(cluster);
+        self.follow_recoveries(cluster);
         let mut states = Vec::new();
         for (&tp, known) in &mut self.partitions {
             let mut replicas = Vec::new();
@@ -126,6 +132,24 @@ impl TierAudit {
             known.add(&key, content, is_stray);
         }
     }
+
+    /// A recovered quorum cannot tell a topic that was deleted before it from one that it has
+    /// forgotten. So it leaves the segments of both, unless their removal has begun.
+    fn follow_recoveries(&mut self, cluster: &Cluster) {
+        let recoveries = cluster.times_done(RECOVER_QUORUM);
+        if recoveries == self.recoveries {
+            return;
+        }
+        self.recoveries = recoveries;
+
+        for (&tp, known) in &mut self.partitions {
+            if settings_of(cluster, tp).mode == TierMode::Deleted {
+                for objects in known.segments.values_mut() {
+                    objects.is_stray |= !objects.is_half_deleted;
+                }
+            }
+        }
+    }
 }
 
 impl Known {
@@ -147,7 +171,7 @@ impl Known {
 
     fn remove(&mut self, key: &ObjectKey<'_>) {
         if let Some(objects) = self.segments.get_mut(key.segment) {
-            objects.suffixes.remove(key.suffix);
+            objects.is_half_deleted |= objects.suffixes.remove(key.suffix);
             if objects.suffixes.is_empty() {
                 self.segments.remove(key.segment);
             }

@@ -71,8 +71,8 @@ pub struct StoredSegment {
     pub start: Offset,
     /// The offset after the last one, if all its objects are there.
     pub end: Option<Offset>,
-    /// Whether an object arrived after a broker had deleted it or its topic. Nothing refers to it
-    /// then, and only an operator removes it.
+    /// Whether an object arrived after a broker had deleted it or its topic, or the quorum was
+    /// recovered between the deletion of its topic and its own. Only an operator removes it then.
     pub is_stray: bool,
 }
 

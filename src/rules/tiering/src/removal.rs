@@ -47,10 +47,15 @@ fn is_of_same_quorum(segment: &RemoteSegment, metadata_offset: Offset) -> bool {
 
 impl Catalogue {
     /// The removals for a topic that does not exist at `metadata_offset`. Segments from before a
-    /// recovery of the quorum stay: the topic may have been forgotten, and not deleted.
+    /// recovery of the quorum stay: the topic may have been forgotten, and not deleted. Only a
+    /// removal that has begun is finished, since its reason was recorded.
     pub fn drop_unknown(&self, metadata_offset: Offset) -> Vec<Removal> {
         self.removals(metadata_offset, |segment| {
-            is_of_same_quorum(segment, metadata_offset).then_some(Reason::Dropped)
+            if is_of_same_quorum(segment, metadata_offset) {
+                Some(Reason::Dropped)
+            } else {
+                (segment.state == SegmentState::DeleteStarted).then_some(Reason::Interrupted)
+            }
         })
     }
 

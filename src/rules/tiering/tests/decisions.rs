@@ -153,6 +153,19 @@ fn a_broker_with_older_metadata_than_the_uploader_removes_nothing() {
 }
 
 #[test]
+fn a_recovered_quorum_finishes_only_the_removals_that_have_begun() {
+    let mut catalogue = catalogue([segment(1, 0..10), segment(2, 10..20)]);
+    catalogue.apply(Record::Change(change(1, SegmentState::DeleteStarted)));
+
+    let after_recovery = METADATA_OFFSET.plus(milena_tiering::OFFSETS_PER_QUORUM);
+    let [removal] = &catalogue.drop_unknown(after_recovery)[..] else {
+        panic!("one of the two segments is removed");
+    };
+    assert_eq!(removal.segment.start, Offset(0));
+    assert_eq!(removal.reason, Reason::Interrupted);
+}
+
+#[test]
 fn segments_of_another_history_stay_until_the_log_has_replaced_their_records() {
     let catalogue = catalogue([segment(1, 0..10), in_epochs(segment(2, 10..20), &[(1, 10)])]);
     for (end, expected) in [(19, vec![]), (20, vec![(2, Reason::Unreferenced)])] {

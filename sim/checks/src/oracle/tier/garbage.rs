@@ -10,7 +10,8 @@ use crate::plan::Plan;
 pub(crate) const RULE: Rule = Rule {
     id: "tier-garbage",
     promise: "At rest the store has only complete segments that a log needs, except for objects \
-              that arrived after their deletion",
+              that arrived after their deletion, and those of a topic that a recovered quorum \
+              does not know",
     guarantees: &["T3"],
     observes: &["Tier"],
     holds: WITHIN_PROMISES,

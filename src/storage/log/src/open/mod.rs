@@ -13,6 +13,7 @@
 
 mod adopt;
 mod below_start;
+mod derived_files;
 mod format5;
 mod holes;
 mod rebuild;

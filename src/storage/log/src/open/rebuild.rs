@@ -1,13 +1,12 @@
-//! Examines the segments of a log when it is opened, and rebuilds all files that are derived from
-//! batches. Segments below the recovery point are adopted (`adopt`); all segments from the first
-//! one that cannot be adopted are read.
+//! Examines the segments of a log when it is opened. Segments below the recovery point are adopted
+//! (`adopt`); all segments from the first one that cannot be adopted are read. `derived_files` then
+//! writes their indexes and snapshots.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use milena_batch::BatchHeader;
 use milena_probe::{always, reachable};
-use milena_runtime::{Entry, File, Open, io};
+use milena_runtime::{Entry, Open, io};
 use milena_types::Offset;
 
 use super::recovery::{Cut, Fault, ScannedSegment, UnscannedSegment, trusted_segments};
@@ -20,12 +19,11 @@ use crate::files::listing::of_kind;
 use crate::names::{LEADER_EPOCH_CHECKPOINT, SegmentFile, join, parent, resume_point_of};
 use crate::open::Opener;
 use crate::producers::{ProducerBatch, Producers};
+use crate::segment::Segment;
 use crate::segment::aside::{copy_aside, set_aside};
-use crate::segment::index::{self, Entries, IndexFiles};
 use crate::segment::remove::remove_segment;
 use crate::segment::scan::{CHUNK, Scan, Step};
-use crate::segment::txn_index::{AbortedTxn, TxnIndex};
-use crate::segment::{Segment, SegmentIndex};
+use crate::segment::txn_index::AbortedTxn;
 use crate::write::{compacted_transactions, snapshots};
 
 /// What was found in a log when it was opened.
@@ -65,7 +63,7 @@ pub(crate) struct Findings {
     /// was read.
     first_unsynced: Vec<BatchStart>,
     /// The indexes of the segments that were read, as far as they are kept in memory.
-    indexes: Kept,
+    pub indexes: Kept,
     pub damaged: Damaged,
     /// The number of intact batches after the first fault or gap.
     pub intact_beyond: u64,
@@ -82,16 +80,6 @@ struct BatchStart {
     /// The position in the segment's file.
     position: u64,
     offset: Offset,
-}
-
-/// The state of a derived file of a segment.
-enum DerivedFile {
-    /// The file does not exist.
-    Missing,
-    /// The file has the wrong content.
-    Other,
-    /// The file has exactly the expected content.
-    Same(Arc<dyn File>),
 }
 
 impl Findings {
@@ -793,190 +781,5 @@ impl Opener<'_> {
         }
 
         Ok(Some(rewritten))
-    }
-
-    /// Rebuilds the derived files of each segment that was read, durably, because they are trusted
-    /// from now on.
-    pub async fn rebuild_files(&self, found: &mut Findings) -> io::Result<()> {
-        let bases: Vec<Offset> = found.segments.iter().map(|segment| segment.base).collect();
-        let end = found
-            .segments
-            .last()
-            .map_or(Offset::ZERO, |active| active.end);
-        let in_doubt = std::mem::take(&mut found.snapshots_in_doubt);
-
-        // the snapshot at the end of the log is written again, like those at the start of segments,
-        // because a readable file may not be on the disk
-        if in_doubt.contains(&end) && !bases.contains(&end) {
-            found.states.push((end, found.producers.clone()));
-        }
-
-        // A later opening would trust the snapshot of a state that has broken an invariant.
-        found
-            .states
-            .retain(|(_, producers)| producers.violation.is_none());
-
-        let rewritten = found.states.iter().map(|(offset, _)| *offset).collect();
-        let mut obsolete: Vec<Offset> = in_doubt.difference(&rewritten).copied().collect();
-        obsolete.extend(snapshots::strays(&found.snapshots, &bases));
-        for offset in obsolete {
-            snapshots::remove_at(self.disk, self.dir, offset).await?;
-            found.snapshots.remove(&offset);
-        }
-
-        // the removal of their snapshots is durable: `sync_kept` synced the names, or the clean
-        // shutdown did
-        for offset in std::mem::take(&mut found.batches_alone) {
-            snapshots::remove_batches(self.disk, self.dir, offset).await?;
-        }
-
-        if found.is_adopted_whole() {
-            return Ok(());
-        }
-
-        let mut derived_files = Vec::new();
-        let aborted = std::mem::take(&mut found.aborted);
-        let last = found.segments.len() - 1;
-
-        for (number, segment) in found.segments.iter_mut().enumerate().skip(found.adopted) {
-            let aborted = aborted
-                .get(number - found.adopted)
-                .map_or(&[][..], Vec::as_slice);
-            self.restore_index(segment, &mut found.indexes).await?;
-
-            if number == last {
-                segment.aborted = self.write_aborted(segment.base, aborted).await?;
-            } else if segment.end >= self.recovery_point
-                || !self.reuse_files(segment, aborted).await?
-            {
-                // Up to the recovery point, the next opening trusts a segment that has its indexes. If this
-                // one ended before the aborts were on the disk, consumers would get the aborted records.
-                segment.aborted = if segment.end <= self.recovery_point && !aborted.is_empty() {
-                    Some(self.replace_aborted(segment.base, aborted).await?)
-                } else {
-                    self.write_aborted(segment.base, aborted).await?
-                };
-
-                // above the recovery point, a readable file may not be on the disk
-                let files = IndexFiles::write(self.disk, self.dir, segment.growing()).await?;
-                segment.index = SegmentIndex::Files(files);
-                found.rebuilt += usize::from(segment.end < self.recovery_point);
-            }
-
-            if let SegmentIndex::Files(files) = &segment.index {
-                derived_files.extend(files.handles());
-            }
-
-            derived_files.extend(segment.aborted.as_ref().map(TxnIndex::handle));
-        }
-
-        for (base, producers) in std::mem::take(&mut found.states) {
-            if found.snapshots.insert(base) {
-                let files = snapshots::write(self.disk, self.dir, base, &producers).await?;
-                derived_files.extend(files);
-            }
-        }
-
-        for result in self.disk.sync_many(&derived_files).await {
-            result?;
-        }
-
-        self.disk.sync_dir(self.dir).await
-    }
-
-    /// Whether the derived files of a rolled segment match its batches. If so, the segment uses
-    /// them.
-    async fn reuse_files(&self, segment: &mut Segment, aborted: &[AbortedTxn]) -> io::Result<bool> {
-        let index = segment.growing().clone();
-        let base = segment.base;
-
-        let expected = index::encode_offsets(index.offsets());
-        let compared = self
-            .compare_file(base, SegmentFile::Index, &expected)
-            .await?;
-        let DerivedFile::Same(offsets) = compared else {
-            return Ok(false);
-        };
-
-        let expected = index::encode_times(index.times());
-        let compared = self
-            .compare_file(base, SegmentFile::TimeIndex, &expected)
-            .await?;
-        let DerivedFile::Same(times) = compared else {
-            return Ok(false);
-        };
-
-        let expected: Vec<u8> = aborted.iter().flat_map(AbortedTxn::encode).collect();
-        let compared = self
-            .compare_file(base, SegmentFile::TxnIndex, &expected)
-            .await?;
-        match compared {
-            DerivedFile::Missing if aborted.is_empty() => {}
-            DerivedFile::Same(_) => {
-                let adopted = TxnIndex::adopt(self.disk, self.dir, base, segment.end).await?;
-                let Ok(adopted) = adopted else {
-                    return Ok(false);
-                };
-                segment.aborted = adopted;
-            }
-            // an unexpected file counts as wrong too, because the next opening would trust it
-            DerivedFile::Missing | DerivedFile::Other => return Ok(false),
-        }
-
-        let offsets = Entries::new(offsets, index.offsets().len() as u32);
-        let times = Entries::new(times, index.times().len() as u32);
-        let files = IndexFiles::adopt(base, offsets, times, index.first_timestamp()).await?;
-        segment.index = SegmentIndex::Files(files);
-        Ok(true)
-    }
-
-    /// Compares a derived file of a segment with its expected content.
-    async fn compare_file(
-        &self,
-        base: Offset,
-        kind: SegmentFile,
-        expected: &[u8],
-    ) -> io::Result<DerivedFile> {
-        let file = match self.disk.open(&self.path(base, kind), Open::Read).await {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                return Ok(DerivedFile::Missing);
-            }
-            file => file?,
-        };
-
-        // read one more byte to detect a longer file
-        let mut content = vec![0; expected.len() + 1];
-        let read = file.read_up_to_at(0, &mut content).await?;
-        Ok(if content[..read] == *expected {
-            DerivedFile::Same(file)
-        } else {
-            DerivedFile::Other
-        })
-    }
-
-    /// Replaces the transaction index of the segment at `base` in one step, durably.
-    async fn replace_aborted(&self, base: Offset, aborted: &[AbortedTxn]) -> io::Result<TxnIndex> {
-        let path = self.path(base, SegmentFile::TxnIndex);
-        let temporary = format!("{path}.tmp");
-        let index = TxnIndex::write_as(self.disk, &temporary, aborted).await?;
-        self.disk.sync(&index.handle()).await?;
-        self.disk.rename(&temporary, &path).await?;
-        self.disk.sync_dir(self.dir).await?;
-        Ok(index)
-    }
-
-    async fn write_aborted(
-        &self,
-        base: Offset,
-        aborted: &[AbortedTxn],
-    ) -> io::Result<Option<TxnIndex>> {
-        if aborted.is_empty() {
-            TxnIndex::remove(self.disk, self.dir, base).await?;
-            return Ok(None);
-        }
-
-        let path = self.path(base, SegmentFile::TxnIndex);
-        let index = TxnIndex::write_as(self.disk, &path, aborted).await?;
-        Ok(Some(index))
     }
 }

@@ -189,13 +189,9 @@ impl Log {
         );
         let dir = self.dir.clone();
         let io = || failed(&dir, "replacing a transaction index failed");
-        let path = join(&dir, &segment_file(scrubbed.base, SegmentFile::TxnIndex));
-        let temporary = format!("{path}.tmp");
-        let index = TxnIndex::write_as(&self.disk, &temporary, &entries)
+        let index = TxnIndex::replace(&self.disk, &dir, scrubbed.base, &entries)
             .await
             .map_err(io())?;
-        self.disk.sync(&index.handle()).await.map_err(io())?;
-        self.disk.rename(&temporary, &path).await.map_err(io())?;
 
         let repaired = Segment {
             aborted: Some(index),

@@ -111,6 +111,22 @@ impl TxnIndex {
         Ok(index.grown(entries.len()))
     }
 
+    /// Replaces the file of the segment at `base` in one step, so that a crash leaves all old
+    /// entries or all new ones. The caller syncs `dir`.
+    pub async fn replace(
+        disk: &Arc<dyn Disk>,
+        dir: &str,
+        base: Offset,
+        entries: &[AbortedTxn],
+    ) -> io::Result<TxnIndex> {
+        let path = join(dir, &segment_file(base, SegmentFile::TxnIndex));
+        let temporary = format!("{path}.tmp");
+        let index = TxnIndex::write_as(disk, &temporary, entries).await?;
+        disk.sync(&index.file).await?;
+        disk.rename(&temporary, &path).await?;
+        Ok(index)
+    }
+
     /// Removes the file of the segment at `base`, if it exists.
     pub async fn remove(disk: &Arc<dyn Disk>, dir: &str, base: Offset) -> io::Result<()> {
         let path = join(dir, &segment_file(base, SegmentFile::TxnIndex));
