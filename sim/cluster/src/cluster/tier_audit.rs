@@ -47,9 +47,15 @@ struct Objects {
     /// The end of the batches in its log.
     end: Offset,
     suffixes: BTreeSet<String>,
-    /// Whether a broker has deleted one of them.
+    /// Whether a broker has deleted one of them after all were there.
     is_half_deleted: bool,
     is_stray: bool,
+}
+
+impl Objects {
+    fn is_complete(&self) -> bool {
+        SUFFIXES.iter().all(|kind| self.suffixes.contains(*kind))
+    }
 }
 
 impl TierAudit {
@@ -171,7 +177,8 @@ impl Known {
 
     fn remove(&mut self, key: &ObjectKey<'_>) {
         if let Some(objects) = self.segments.get_mut(key.segment) {
-            objects.is_half_deleted |= objects.suffixes.remove(key.suffix);
+            let was_complete = objects.is_complete();
+            objects.is_half_deleted |= objects.suffixes.remove(key.suffix) && was_complete;
             if objects.suffixes.is_empty() {
                 self.segments.remove(key.segment);
             }
@@ -194,11 +201,10 @@ impl Known {
     fn stored(&self) -> Vec<StoredSegment> {
         let mut stored = Vec::new();
         for (name, objects) in &self.segments {
-            let is_complete = SUFFIXES.iter().all(|kind| objects.suffixes.contains(*kind));
             stored.push(StoredSegment {
                 name: name.clone(),
                 start: objects.start,
-                end: is_complete.then_some(objects.end),
+                end: objects.is_complete().then_some(objects.end),
                 is_stray: objects.is_stray,
             });
         }

@@ -197,17 +197,41 @@ fn a_wrong_producer_in_a_transaction_index_is_corrected_at_the_start() {
 }
 
 #[test]
-fn a_failed_repair_of_a_transaction_index_is_repeated() {
-    let (disk, index) = with_aborts();
-    let right = disk.contents(index);
-    disk.tamper(index, |bytes| bytes[9] ^= 1);
+fn an_opening_that_fails_at_any_step_leaves_no_segment_without_its_aborts() {
+    for step in 0.. {
+        let (disk, index) = with_aborts();
+        let right = disk.contents(index);
+        disk.vanish(index);
+        disk.vanish(&index.replace(".txnindex", ".index"));
 
-    let no_space = DiskFault::once(DiskOp::Write, DiskEffect::Enospc).under(index);
-    disk.control.inject(no_space);
-    assert!(open(&disk, true).is_err());
+        disk.fail_in(step);
+        drop(open(&disk, true));
+        if disk.heal() == 0 {
+            assert!(step > 0, "no step of the opening has failed");
+            break;
+        }
 
-    drop(open(&disk, false).unwrap());
-    assert_eq!(disk.contents(index), right);
+        drop(open(&disk, false).unwrap());
+        assert_eq!(disk.contents(index), right, "failed at step {step}");
+    }
+}
+
+#[test]
+fn a_failed_opening_leaves_the_aborts_of_the_last_segment() {
+    const INDEX: &str = "orders-0/00000000000000000000.txnindex";
+    let disk = closed([transactional(4, 0, 2), marker(4, false)]);
+    let right = disk.contents(INDEX);
+
+    // A failed write leaves a random part of its bytes. Only a file without any looks sound.
+    for _ in 0..200 {
+        let error = DiskFault::once(DiskOp::Write, DiskEffect::Eio).under(INDEX);
+        disk.control.inject(error);
+        assert!(open(&disk, false).is_err());
+
+        // The broker has stopped cleanly meanwhile, so the segment is not read again.
+        drop(open(&disk, true).unwrap());
+        assert_eq!(disk.contents(INDEX), right);
+    }
 }
 
 #[test]

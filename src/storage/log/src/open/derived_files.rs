@@ -75,21 +75,12 @@ impl Opener<'_> {
             self.restore_index(segment, &mut found.indexes).await?;
 
             if number == last {
-                segment.aborted = self.write_aborted(segment.base, aborted).await?;
+                segment.aborted = self.write_aborted(segment, aborted).await?;
             } else if segment.end >= self.recovery_point
                 || !self.reuse_files(segment, aborted).await?
             {
-                // Up to the recovery point, the next opening trusts a segment that has its indexes.
-                // If this one ended before the aborts were on the disk, consumers would get the
-                // aborted records.
-                segment.aborted = if segment.end <= self.recovery_point && !aborted.is_empty() {
-                    let index =
-                        TxnIndex::replace(self.disk, self.dir, segment.base, aborted).await?;
-                    self.disk.sync_dir(self.dir).await?;
-                    Some(index)
-                } else {
-                    self.write_aborted(segment.base, aborted).await?
-                };
+                // The aborts come first: the other indexes let the next opening trust the segment.
+                segment.aborted = self.write_aborted(segment, aborted).await?;
 
                 // above the recovery point, a readable file may not be on the disk
                 let files = IndexFiles::write(self.disk, self.dir, segment.growing()).await?;
@@ -188,19 +179,34 @@ impl Opener<'_> {
         })
     }
 
-    /// Writes the transaction index of the segment at `base`, or removes it if it has no entry.
+    /// Writes the transaction index of `segment`, or removes it if it has no entry.
+    ///
+    /// Up to the recovery point, the next opening does not read a segment that has its indexes. If
+    /// this one left an empty file, consumers would get the aborted records. So there the change is
+    /// one durable step.
     async fn write_aborted(
         &self,
-        base: Offset,
+        segment: &Segment,
         aborted: &[AbortedTxn],
     ) -> io::Result<Option<TxnIndex>> {
+        let base = segment.base;
         if aborted.is_empty() {
-            TxnIndex::remove(self.disk, self.dir, base).await?;
+            let stale = self.compare_file(base, SegmentFile::TxnIndex, &[]).await?;
+            if !matches!(stale, DerivedFile::Missing) {
+                TxnIndex::remove(self.disk, self.dir, base).await?;
+                self.disk.sync_dir(self.dir).await?;
+            }
             return Ok(None);
         }
 
-        let path = self.path(base, SegmentFile::TxnIndex);
-        let index = TxnIndex::write_as(self.disk, &path, aborted).await?;
+        if segment.end > self.recovery_point {
+            let path = self.path(base, SegmentFile::TxnIndex);
+            let index = TxnIndex::write_as(self.disk, &path, aborted).await?;
+            return Ok(Some(index));
+        }
+
+        let index = TxnIndex::replace(self.disk, self.dir, base, aborted).await?;
+        self.disk.sync_dir(self.dir).await?;
         Ok(Some(index))
     }
 }
