@@ -212,6 +212,11 @@ impl Verifications {
     pub(crate) fn check_current(&self, verification: &Verification) -> Result<(), ErrorCode> {
         match self.pending.get(&verification.producer()) {
             Some(pending) if pending.number == verification.number => Ok(()),
+            // A retry in a later leader epoch has taken its place. The transaction may go on, so the
+            // error must not be a fatal one.
+            Some(pending) if pending.leader_epoch != verification.leader_epoch => {
+                Err(ErrorCode::NotLeaderOrFollower)
+            }
             _ => Err(ErrorCode::InvalidTxnState),
         }
     }
@@ -339,6 +344,20 @@ mod tests {
         assert_eq!(
             all.check(Some(&late), &batch(2, 0, 0), EPOCH),
             Err(ErrorCode::InvalidTxnState)
+        );
+    }
+
+    #[test]
+    fn a_verification_of_an_earlier_leader_epoch_can_be_repeated() {
+        let mut all = Verifications::default();
+        let offsets = batch(1, 0, 0);
+        let early = all.begin(&offsets, EPOCH, NOW).unwrap();
+        let retry = all.begin(&offsets, LeaderEpoch(6), NOW).unwrap();
+
+        assert_eq!(all.check_current(&retry), Ok(()));
+        assert_eq!(
+            all.check_current(&early),
+            Err(ErrorCode::NotLeaderOrFollower)
         );
     }
 
