@@ -35,6 +35,17 @@ fn the_reserve_has_real_data_is_released_once_and_created_again() {
 }
 
 #[test]
+fn the_space_of_a_released_reserve_is_free_at_once() {
+    let disk = CrashDisk::new(1);
+    let points = crate::support::points(&disk.mount()).unwrap();
+    assert!(block_on(points.reserve().fill()).unwrap());
+    let used = disk.control.used();
+
+    assert!(block_on(points.reserve().release()));
+    assert_eq!(used - disk.control.used(), RESERVE_BYTES);
+}
+
+#[test]
 fn a_disk_that_is_full_before_the_reserve_is_complete_is_read_only() {
     let disk = CrashDisk::new(1);
     let reserve = crate::support::points(&disk.mount())

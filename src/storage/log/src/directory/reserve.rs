@@ -124,7 +124,12 @@ impl Reserve {
         *state = State::Released;
         self.is_released.store(true, Ordering::Release);
 
-        match self.disk.remove(RESERVE).await {
+        // A file system need not give the blocks to another file before their removal is durable.
+        let removal = async {
+            self.disk.remove(RESERVE).await?;
+            self.disk.sync_dir("").await
+        };
+        match removal.await {
             Ok(()) => true,
             Err(error) => {
                 tracing::warn!(
