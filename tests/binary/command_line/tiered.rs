@@ -221,10 +221,33 @@ fn only_old_objects_of_deleted_segments_are_removed_and_only_on_command() {
     assert!(!late.exists() && unrecorded.exists());
     run(
         &session,
-        "topic orphans --min-age 1ms --delete --unrecorded",
+        "topic orphans --min-age 1ms --delete --unrecorded --abandoned",
     );
     assert!(!unrecorded.exists() && of_other_cluster.exists() && stray.exists());
 
     let (read, _) = run(&session, "consume orders --from beginning --exit");
     assert_eq!(read.lines().count(), 20);
+}
+
+#[test]
+fn a_topic_that_the_user_may_not_describe_is_not_abandoned() {
+    let store = Store(Scratch::new("store"));
+    let session = store.cluster_with(&[
+        "--set=authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "--set=allow.everyone.if.no.acl.found=true",
+    ]);
+    fill(&session);
+    let segments = store.files("log");
+
+    run(
+        &session,
+        "acl deny ANONYMOUS --topic orders --operation all",
+    );
+    wait_until("the topic is hidden", || {
+        !run(&session, "topic list").0.contains("orders")
+    });
+
+    let (_, said) = run(&session, "topic orphans --min-age 1ms --delete --abandoned");
+    assert_contains(&said, "that are in use");
+    assert!(segments.iter().all(|segment| segment.exists()));
 }

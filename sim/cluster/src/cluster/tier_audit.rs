@@ -149,7 +149,8 @@ impl TierAudit {
         self.recoveries = recoveries;
 
         for (&tp, known) in &mut self.partitions {
-            if settings_of(cluster, tp).mode == TierMode::Deleted {
+            if settings_of(cluster, tp).mode == TierMode::Deleted && !known.segments.is_empty() {
+                cluster.did("store: a recovered quorum left the segments of a deleted topic");
                 for objects in known.segments.values_mut() {
                     objects.is_stray |= !objects.is_half_deleted;
                 }

@@ -8,20 +8,21 @@
 //! 1. **The store is listed before the metadata is read.** In the other order, a segment that is
 //!    uploaded in between would look like an orphan.
 //! 2. **An object goes only if the metadata says that its segment was deleted**, or if the user asks
-//!    for the unrecorded objects of this cluster's topics. Only a [`Survey`] can name objects.
+//!    for the unrecorded or abandoned objects of this cluster. Only a [`Survey`] can name objects.
 //! 3. **Manifests go first.** After a crash, no restore takes a half deleted segment for a whole one,
 //!    and the next survey finds the rest.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use milena_client::Client;
+use milena_client::{Client, ClientError};
 use milena_config::{RESTORE_FROM, RestoreSource};
 use milena_probe::always;
 use milena_runtime::{BoxFuture, ObjectInfo, ObjectStore};
 use milena_tier::{ObjectKind, SegmentKey};
 use milena_tiering::{Catalogue, Record};
-use milena_types::{Timestamp, TopicId, TopicIdPartition, TopicName, Uuid};
+use milena_types::{ErrorCode, Timestamp, TopicId, TopicIdPartition, TopicName, Uuid};
+use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 
 use crate::{TieredError, catalogues};
 
@@ -33,6 +34,9 @@ pub struct Policy {
     /// Whether [`Kept::Unrecorded`] objects count. If `__remote_log_metadata` has lost records,
     /// they may be the only copy.
     pub includes_unrecorded: bool,
+    /// Whether [`Kept::Abandoned`] objects count. If a recovered quorum has forgotten their topic,
+    /// they are the only copy.
+    pub includes_abandoned: bool,
 }
 
 /// Why an object stays. Reports list the reasons in this order.
@@ -40,6 +44,9 @@ pub struct Policy {
 pub enum Kept {
     /// It belongs to a topic of this cluster, but the metadata has never listed its segment.
     Unrecorded,
+    /// The metadata lists its segment, but its topic no longer exists. Brokers leave such segments
+    /// after a recovery of the quorum.
+    Abandoned,
     /// A topic was restored from its topic.
     Source,
     /// The metadata lists its segment.
@@ -71,7 +78,7 @@ impl Survey {
             let mut objects = store.list("").await?;
             objects.extend(store.list_unfinished("").await?);
             objects.retain(|object| !milena_tier::is_own_file(&object.key));
-            let references = References::read(client).await?;
+            let references = References::read(client, policy).await?;
 
             let now = client.runtime().clock.wall();
             let mut survey = Survey::default();
@@ -124,6 +131,7 @@ impl Policy {
         match references.reason_to_keep(&object.key) {
             None => {}
             Some(Kept::Unrecorded) if self.includes_unrecorded => {}
+            Some(Kept::Abandoned) if self.includes_abandoned => {}
             Some(reason) => return Some(reason),
         }
 
@@ -138,6 +146,8 @@ impl Policy {
 struct References {
     /// The topics that exist, and those that have ever had a segment.
     topics: BTreeSet<TopicId>,
+    /// The topics that have segments, and no longer exist.
+    gone: BTreeSet<TopicId>,
     /// The topics that others were restored from.
     sources: BTreeSet<TopicId>,
     catalogues: BTreeMap<TopicIdPartition, Catalogue>,
@@ -146,22 +156,44 @@ struct References {
 }
 
 impl References {
-    async fn read(client: &Client) -> Result<References, TieredError> {
+    async fn read(client: &Client, policy: Policy) -> Result<References, TieredError> {
         let mut references = References::default();
+        references.read_topics(client).await?;
+        catalogues::replay(client, None, &mut |record| references.apply(record)).await?;
+
+        // A restore may have begun during the replay.
+        let listed = references.read_topics(client).await?;
+        let mut unlisted = BTreeSet::new();
+        for (partition, catalogue) in &references.catalogues {
+            if !catalogue.is_empty() && !listed.contains(&partition.topic_id) {
+                unlisted.insert(partition.topic_id);
+            }
+        }
+
+        references.gone = match confirmed_as_gone(client, unlisted).await {
+            Ok(gone) => gone,
+            Err(error) if policy.includes_abandoned => return Err(error.into()),
+            // The objects stay either way, and only the reason in the report differs.
+            Err(_) => BTreeSet::new(),
+        };
+        Ok(references)
+    }
+
+    /// Adds the topics that exist and their sources. Returns these topics.
+    async fn read_topics(&mut self, client: &Client) -> Result<BTreeSet<TopicId>, TieredError> {
         let topics = client.list_topics().await?.topics;
-        references.topics = topics.values().map(|topic| topic.id).collect();
+        let listed: BTreeSet<TopicId> = topics.values().map(|topic| topic.id).collect();
+        self.topics.extend(&listed);
 
         // A topic that is being restored has no records yet that name its source.
         let names: Vec<TopicName> = topics.into_keys().collect();
         let settings = client.topic_settings(&names, &[RESTORE_FROM]).await?;
         for setting in settings.into_values().flatten() {
             if let Some(Ok(source)) = setting.value.as_deref().map(str::parse::<RestoreSource>) {
-                references.sources.insert(source.id);
+                self.sources.insert(source.id);
             }
         }
-
-        catalogues::replay(client, None, &mut |record| references.apply(record)).await?;
-        Ok(references)
+        Ok(listed)
     }
 
     fn apply(&mut self, record: Record) {
@@ -192,11 +224,52 @@ impl References {
         } else if !self.topics.contains(&segment.topic_id) {
             Some(Kept::Foreign)
         } else if catalogue.is_some_and(|known| known.get(segment.id).is_some()) {
-            Some(Kept::InUse)
+            let is_gone = self.gone.contains(&segment.topic_id);
+            Some(if is_gone {
+                Kept::Abandoned
+            } else {
+                Kept::InUse
+            })
         } else if self.recorded.contains(&segment.id) {
             None
         } else {
             Some(Kept::Unrecorded)
         }
     }
+}
+
+/// Those of `topics` that no broker knows. The list of all topics cannot tell: it also omits those
+/// that the user may not describe, and those that one broker has not heard of yet.
+async fn confirmed_as_gone(
+    client: &Client,
+    topics: BTreeSet<TopicId>,
+) -> Result<BTreeSet<TopicId>, ClientError> {
+    if topics.is_empty() {
+        return Ok(topics);
+    }
+
+    let by_id = |id: &TopicId| MetadataRequestTopic {
+        topic_id: *id,
+        name: None,
+        ..Default::default()
+    };
+    let request = MetadataRequest {
+        topics: Some(topics.iter().map(by_id).collect()),
+        allow_auto_topic_creation: false,
+        ..Default::default()
+    };
+
+    let brokers = client.describe_cluster().await?.brokers;
+    let mut denials: BTreeMap<TopicId, usize> = BTreeMap::new();
+    for broker in brokers.keys() {
+        let reply = client.connection(*broker).await?.call(&request).await?;
+        for topic in reply.topics {
+            if topic.error_code == ErrorCode::UnknownTopicId.code() {
+                *denials.entry(topic.topic_id).or_default() += 1;
+            }
+        }
+    }
+
+    denials.retain(|_, count| *count == brokers.len());
+    Ok(denials.into_keys().collect())
 }

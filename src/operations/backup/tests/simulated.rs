@@ -20,7 +20,7 @@ use milena_config::{ServerConfig, parse_properties};
 use milena_runtime::sync::Notify;
 use milena_runtime::{ObjectStore, Runtime, StoreLocation};
 use milena_types::{Offset, PartitionIndex, TopicName};
-use milena_world::{Node, World, double_run, start};
+use milena_world::{Node, StoreFaults, World, double_run, start};
 
 const LIMIT: Duration = Duration::from_secs(600);
 /// Long enough for a start, or for a node to upload or delete its segments.
@@ -101,6 +101,36 @@ fn an_upload_that_arrives_after_the_deletion_is_removed_once_it_is_old() {
 
         assert!(bucket.contents(late).is_none());
         assert!(bucket.contents("notes.txt").is_some());
+    });
+}
+
+#[test]
+fn the_segments_of_a_topic_that_is_gone_are_removed_only_on_request() {
+    simulate(|world| async move {
+        let operator = boot(&world, &["n1"]).await;
+        let bucket = world.bucket(BUCKET);
+        let filled = operator.run(|runtime| async move { fill(&client(&runtime, "n1")).await });
+        let topic = filled.await.unwrap();
+
+        // The store refuses the broker, so the segments outlive their topic.
+        bucket.set_faults(|faults| faults.refuses_keys = true);
+        bucket.set_node_faults(&operator, Some(StoreFaults::default()));
+
+        let cleaned = operator.run(|runtime| async move {
+            let client = client(&runtime, "n1");
+            let store = store(&runtime);
+            let while_it_exists = survey_with_abandoned(&client).await;
+            assert!(while_it_exists.orphans().is_empty());
+
+            topic.delete(&client).await.unwrap();
+            runtime.sleep(PAUSE).await;
+            assert_eq!(reasons(&client, Duration::ZERO).await, [Kept::Abandoned]);
+
+            let found = survey_with_abandoned(&client).await;
+            found.delete_orphans(&*store).await.unwrap();
+            assert_eq!(reasons(&client, Duration::ZERO).await, []);
+        });
+        cleaned.await.unwrap();
     });
 }
 
@@ -359,6 +389,17 @@ async fn survey(client: &Client, min_age: Duration) -> Survey {
     let policy = Policy {
         min_age,
         includes_unrecorded: true,
+        includes_abandoned: false,
+    };
+    let store = store(client.runtime());
+    Survey::take(client, &*store, policy).await.unwrap()
+}
+
+async fn survey_with_abandoned(client: &Client) -> Survey {
+    let policy = Policy {
+        min_age: Duration::ZERO,
+        includes_unrecorded: false,
+        includes_abandoned: true,
     };
     let store = store(client.runtime());
     Survey::take(client, &*store, policy).await.unwrap()

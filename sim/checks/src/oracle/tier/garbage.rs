@@ -1,6 +1,7 @@
 //! At rest the bucket has only live segments: none below the log start, even if segments overlap
 //! (KAFKA-16511), no remains of failed copies, and nothing of a topic that was deleted or switched
-//! off, even if it had no leader then.
+//! off, even if it had no leader then. Objects that only an operator removes are left out: see
+//! [`StoredSegment::is_stray`].
 
 use crate::observation::{Observation, StoredSegment, TierMode, TieredPartition};
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};

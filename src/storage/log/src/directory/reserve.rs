@@ -124,22 +124,18 @@ impl Reserve {
         *state = State::Released;
         self.is_released.store(true, Ordering::Release);
 
-        // A file system need not give the blocks to another file before their removal is durable.
-        let removal = async {
-            self.disk.remove(RESERVE).await?;
-            self.disk.sync_dir("").await
-        };
-        match removal.await {
-            Ok(()) => true,
-            Err(error) => {
-                tracing::warn!(
-                    directory = self.disk.path(),
-                    %error,
-                    "the reserve could not be released"
-                );
-                false
-            }
+        let directory = self.disk.path();
+        if let Err(error) = self.disk.remove(RESERVE).await {
+            tracing::warn!(directory, %error, "the reserve could not be released");
+            return false;
         }
+
+        // A file system need not give the blocks to another file before their removal is durable.
+        if let Err(error) = self.disk.sync_dir("").await {
+            tracing::warn!(directory, %error, "the removal of the reserve could not be synced");
+            return false;
+        }
+        true
     }
 
     /// Ends all tails, and returns how many bytes that has freed.

@@ -21,7 +21,7 @@ Examples:
   milena topic orphans --store-config server.properties --delete
 
 An orphan is left when an upload arrives after its segment was given up. The objects of other
-clusters, and those that a topic was restored from, are never touched.")]
+clusters, and those that a topic of this cluster was restored from, are never touched.")]
 pub struct Orphans {
     /// Delete the objects that are listed without this flag
     #[arg(long)]
@@ -36,6 +36,11 @@ pub struct Orphans {
     /// __remote_log_metadata has lost records, they may be the only copy
     #[arg(long)]
     unrecorded: bool,
+    /// Include segments of topics that no longer exist. If a recovered quorum has forgotten a
+    /// topic, they are the only copy. Do not use it during a restore, or if another cluster has
+    /// restored such a topic
+    #[arg(long)]
+    abandoned: bool,
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -54,6 +59,7 @@ pub async fn run(runtime: &Runtime, options: Orphans) -> Result<(), Problem> {
     let policy = Policy {
         min_age: options.min_age,
         includes_unrecorded: options.unrecorded,
+        includes_abandoned: options.abandoned,
     };
     let survey = Survey::take(&client, &*store, policy).await?;
     let orphans = survey.orphans();
@@ -84,6 +90,7 @@ pub async fn run(runtime: &Runtime, options: Orphans) -> Result<(), Problem> {
 fn describe(reason: Kept) -> &'static str {
     match reason {
         Kept::Unrecorded => "of which this cluster has no record; see --unrecorded",
+        Kept::Abandoned => "of topics that no longer exist; see --abandoned",
         Kept::Source => "that a topic was restored from",
         Kept::InUse => "that are in use",
         Kept::Young => "that are younger than --min-age",
