@@ -187,8 +187,14 @@ impl Shell {
     async fn handle_event(&mut self, event: MetaEvent) -> Result<(), AppendFailed> {
         match event {
             MetaEvent::Snapshot { id, records, .. } => {
-                // Only a node that starts or is far behind gets a snapshot, so it does not lead.
-                self.resign();
+                // A broker on this node takes the snapshots, and can overtake even the active
+                // controller. One of its epoch has only its own decisions. It must go on then,
+                // because the log reports each leadership only once.
+                let is_own = |active: &ActiveController| active.epoch == id.epoch;
+                if !self.active.as_ref().is_some_and(is_own) {
+                    self.resign();
+                }
+
                 self.committed = Image::restore(&records, id.end);
                 audit!(&self.committed, "controller");
                 self.events = DecisionEvents::default();
@@ -198,6 +204,12 @@ impl Shell {
                     .await;
                 self.liveness.update(&self.committed);
                 self.publish_summary().await;
+
+                if let Some(active) = &mut self.active {
+                    sometimes!("a snapshot overtook the active controller");
+                    active.release(&self.committed);
+                    self.round_due.notify_one();
+                }
                 Ok(())
             }
             MetaEvent::Committed {

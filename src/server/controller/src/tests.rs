@@ -12,7 +12,7 @@ use std::time::Duration;
 use milena_metadata::{
     CommittedReply, Image, NoRules, Reply, Request, Settings, supported_features,
 };
-use milena_metalog::{AppendError, Leadership, MetaEvent, NotLeader};
+use milena_metalog::{AppendError, Leadership, MetaEvent, NotLeader, SnapshotId};
 use milena_runtime::BoxFuture;
 use milena_runtime::sync::mpsc;
 use milena_types::{ErrorCode, LeaderEpoch, NodeId, Offset, Timestamp, Uuid};
@@ -50,6 +50,8 @@ fn settings() -> Settings {
 struct State {
     /// The uncommitted batches with their offsets.
     appended: Vec<(Offset, Vec<MetadataRecord>)>,
+    /// All records that were ever appended.
+    all: Vec<MetadataRecord>,
     /// The log end offset.
     end: Offset,
     epoch: LeaderEpoch,
@@ -83,6 +85,7 @@ impl World {
         let (events, follower) = mpsc::unbounded_channel();
         let state = State {
             appended: Vec::new(),
+            all: Vec::new(),
             end: Offset(1),
             epoch: LeaderEpoch(0),
             leads: false,
@@ -153,6 +156,24 @@ impl World {
                 .expect("the controller is subscribed");
         }
 
+        self.settle();
+    }
+
+    /// Commits all appended batches, but shows only a snapshot of `epoch` with the whole log.
+    fn commit_as_snapshot(&self, epoch: i32) {
+        let (end, records) = self.with(|state| {
+            state.appended.clear();
+            (state.end, state.all.clone())
+        });
+        let epoch = LeaderEpoch(epoch);
+        let event = MetaEvent::Snapshot {
+            id: SnapshotId { end, epoch },
+            records,
+            append_time: Timestamp(0),
+        };
+        self.events
+            .send(event)
+            .expect("the controller is subscribed");
         self.settle();
     }
 
@@ -345,6 +366,28 @@ fn a_reply_waits_until_everything_that_it_depends_on_is_committed() {
         created(poll(third.as_mut())),
         ErrorCode::TopicAlreadyExists.code()
     );
+}
+
+#[test]
+fn the_active_controller_goes_on_after_a_snapshot_of_its_own_decisions() {
+    let (world, controller) = World::with_active_controller();
+    world.serve(&controller);
+    let mut covered = world.call(&controller, create("t", 1));
+    world.commit_as_snapshot(1);
+    assert_eq!(created(poll(covered.as_mut())), 0);
+
+    let mut next = world.call(&controller, create("u", 1));
+    world.commit();
+    assert_eq!(created(poll(next.as_mut())), 0);
+}
+
+#[test]
+fn a_snapshot_of_a_later_epoch_confirms_no_decision() {
+    let (world, controller) = World::with_active_controller();
+    world.serve(&controller);
+    let mut answer = world.call(&controller, create("t", 1));
+    world.commit_as_snapshot(2);
+    assert!(matches!(poll(answer.as_mut()), Poll::Ready(Err(_))));
 }
 
 #[test]
@@ -605,6 +648,7 @@ impl Log for TestLog {
 
                 let base = state.end;
                 state.end = base.plus(records.len() as i64);
+                state.all.extend(records.iter().cloned());
                 state.appended.push((base, records));
                 Ok(state.end.plus(-1))
             })
