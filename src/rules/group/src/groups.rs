@@ -44,6 +44,8 @@ pub struct Groups {
     empty_cluster: Arc<dyn Cluster>,
     /// Whether the log is loaded.
     pub(crate) is_active: bool,
+    /// Whether damaged records were left out while it was loaded.
+    has_gap: bool,
     pub(crate) groups: BTreeMap<Str, Box<Group>>,
     /// The memory that the groups would take if they were empty, by their creators.
     pub(crate) group_bytes: SharedLimit<Str>,
@@ -73,6 +75,7 @@ impl Groups {
             cluster: empty_cluster.clone(),
             empty_cluster,
             is_active: false,
+            has_gap: false,
             groups: BTreeMap::new(),
             group_bytes: SharedLimit::new(GROUP_BYTES_MAX),
             user: Str::new(),
@@ -95,6 +98,11 @@ impl Groups {
     /// Sets the budget for the groups that requests create. A log with more groups is loaded whole.
     pub fn set_bytes_max(&mut self, bytes_max: usize) {
         self.group_bytes.set_limit(bytes_max);
+    }
+
+    /// Notes that the shell leaves out damaged records of the log that it loads.
+    pub fn note_gap(&mut self) {
+        self.has_gap = true;
     }
 
     /// Begins to serve requests. All members get a full session, since their heartbeats went to
@@ -132,7 +140,25 @@ impl Groups {
             });
         }
 
+        if self.has_gap {
+            self.remove_members_in_doubt(now, &mut outcome);
+        }
         outcome
+    }
+
+    /// A classic group has all its members in one record, but the other types write only what
+    /// changes. After a gap, a partition could have two owners, or none for ever.
+    fn remove_members_in_doubt(&mut self, now: Now, outcome: &mut GroupsOutcome) {
+        let with_type = self.groups.values().filter(|group| group.typed.is_some());
+        let group_ids: Vec<Str> = with_type.map(|group| group.id.clone()).collect();
+
+        for group_id in group_ids {
+            self.with_group(&group_id, now, outcome, |group, decision| {
+                if let Some(typed) = &mut group.typed {
+                    typed.remove_all_members(decision, "must join again, since the log is damaged");
+                }
+            });
+        }
     }
 
     /// Whether deciding `request` changes nothing but the records of its outcome, so that the

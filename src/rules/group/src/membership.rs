@@ -58,6 +58,8 @@ pub(crate) trait Membership {
     fn load(&mut self, record: &GroupRecord);
     /// Starts the timers when the log is loaded.
     fn activate(&mut self, decision: &mut Decision<'_>);
+    /// Removes all members, which must then join again. `reason` follows a member's name.
+    fn remove_all_members(&mut self, decision: &mut Decision<'_>, reason: &str);
     /// No deadline of the group is earlier.
     fn next_check(&self) -> Instant;
     /// Does what is due, and moves [`Membership::next_check`] into the future.

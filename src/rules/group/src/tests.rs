@@ -2,6 +2,7 @@
 //! core gets only requests, records and times.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -184,6 +185,17 @@ impl World {
     /// Another broker takes over: it has the log, and no soft state.
     fn fail_over(&mut self) {
         self.groups = replay(self.settings, &self.log);
+        self.replayed = self.groups.clone();
+        self.change_cluster(|_| {});
+        let outcome = self.groups.activate(self.now);
+        self.take(outcome);
+    }
+
+    /// As [`World::fail_over`], but the records at `damaged` cannot be read.
+    fn fail_over_without(&mut self, damaged: Range<usize>) {
+        self.log.drain(damaged);
+        self.groups = replay(self.settings, &self.log);
+        self.groups.note_gap();
         self.replayed = self.groups.clone();
         self.change_cluster(|_| {});
         let outcome = self.groups.activate(self.now);

@@ -58,6 +58,7 @@ pub(crate) async fn load<R: Rules>(
                     .map_err(LogError::Unavailable)
             };
             contained(forgotten)?;
+            R::note_gap(&mut loaded.core);
             next = sound;
             continue;
         }

@@ -33,6 +33,9 @@ pub trait Rules: Sized + Send + Sync + 'static {
     /// A core without state. The records of the log are applied to it in order.
     fn new_core(&self) -> Self::Core;
 
+    /// Tells the core that the load leaves out damaged records here.
+    fn note_gap(_core: &mut Self::Core) {}
+
     /// Called once when all records are applied, before the first request.
     fn activate(&self, core: &mut Self::Core, now: Now) -> Outcome<Self>;
 

@@ -219,6 +219,15 @@ impl Membership for Consumer {
         );
     }
 
+    fn remove_all_members(&mut self, decision: &mut Decision<'_>, reason: &str) {
+        let member_ids = self.hard.members.keys().cloned();
+        let reasons = member_ids.map(|member_id| (member_id, reason)).collect();
+        if self.hard.assignment_epoch > self.hard.epoch {
+            self.write_next_epoch(decision, self.hard.metadata_hash);
+        }
+        self.remove_members(decision, EventKind::MemberRemoved, &reasons);
+    }
+
     fn next_check(&self) -> Instant {
         self.next_check.min(self.patterns.next_slice())
     }

@@ -71,7 +71,9 @@ impl Consumer {
 
     /// Begins the next group epoch, for the topics with `metadata_hash`.
     pub(super) fn write_next_epoch(&mut self, decision: &mut Decision<'_>, metadata_hash: i64) {
-        let epoch = self.hard.epoch.saturating_add(1);
+        // The assignment is ahead only if the record of its group epoch is damaged.
+        let newest = self.hard.epoch.max(self.hard.assignment_epoch);
+        let epoch = newest.saturating_add(1);
         let record = record::group_epoch(decision.group_id, epoch, metadata_hash);
         self.hard.write(decision, record);
     }

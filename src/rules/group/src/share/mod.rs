@@ -137,6 +137,13 @@ impl Membership for Share {
         }
     }
 
+    fn remove_all_members(&mut self, decision: &mut Decision<'_>, reason: &str) {
+        let member_ids: Vec<Str> = self.hard.members.keys().cloned().collect();
+        if !member_ids.is_empty() {
+            self.remove_members(decision, &member_ids, EventKind::MemberRemoved, reason);
+        }
+    }
+
     fn next_check(&self) -> Instant {
         self.next_check
     }

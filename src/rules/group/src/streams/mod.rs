@@ -212,6 +212,17 @@ impl Membership for Streams {
         self.endpoints_epoch = decision.now.wall.get() as i32 & i32::MAX;
     }
 
+    fn remove_all_members(&mut self, decision: &mut Decision<'_>, reason: &str) {
+        if self.hard.target_epoch > self.hard.metadata.epoch {
+            self.raise_epoch(decision, self.hard.metadata.clone());
+        }
+
+        let member_ids: Vec<Str> = self.hard.members.keys().cloned().collect();
+        for member_id in member_ids {
+            self.remove(decision, &member_id, EventKind::MemberRemoved, reason);
+        }
+    }
+
     fn next_check(&self) -> Instant {
         self.next_check
     }

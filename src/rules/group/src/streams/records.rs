@@ -61,7 +61,9 @@ impl Streams {
         decision: &mut Decision<'_>,
         mut metadata: StreamsGroupMetadataValue,
     ) {
-        metadata.epoch = self.hard.metadata.epoch.saturating_add(1);
+        // The target is ahead only if the record of its group epoch is damaged.
+        let newest = self.hard.metadata.epoch.max(self.hard.target_epoch);
+        metadata.epoch = newest.saturating_add(1);
         let key = GroupKey {
             group_id: decision.group_id.clone(),
         };

@@ -129,6 +129,42 @@ fn revoking() -> World {
 }
 
 #[test]
+fn after_damaged_records_the_members_join_again_and_get_all_partitions() {
+    let requests = [
+        join("a"),
+        join("b"),
+        brief("a", 2),
+        full("a", 2, &[0, 1]),
+        brief("b", 3),
+    ];
+
+    for damaged in 0..requests.len() {
+        let mut world = world();
+        let mut starts = vec![0];
+        for request in requests.clone() {
+            world.step(request).unwrap();
+            starts.push(world.log.len());
+        }
+
+        world.fail_over_without(starts[damaged]..starts[damaged + 1]);
+        assert_eq!(world.step(brief("a", 3)), Err(ErrorCode::UnknownMemberId));
+        assert_eq!(world.step(brief("b", 3)), Err(ErrorCode::UnknownMemberId));
+        assert_eq!(world.step(join("a")).unwrap().1, [0, 1, 2, 3]);
+    }
+}
+
+#[test]
+fn an_empty_group_whose_last_epoch_is_damaged_assigns_partitions_again() {
+    let mut world = world();
+    world.step(join("a")).unwrap();
+    let last_epoch = world.log.len();
+    world.step(brief("a", -1)).unwrap();
+
+    world.fail_over_without(last_epoch..last_epoch + 1);
+    assert_eq!(world.step(join("b")).unwrap().1, [0, 1, 2, 3]);
+}
+
+#[test]
 fn a_partition_moves_only_after_its_revocation_also_across_a_failover() {
     let mut world = revoking();
     world.fail_over();

@@ -173,6 +173,14 @@ fn partitions_are_assigned_only_when_their_state_is_initialized() {
 }
 
 #[test]
+fn after_a_damaged_record_a_share_group_has_no_members() {
+    let mut world = world_with_member();
+    let last = world.log.len() - 1;
+    world.fail_over_without(last..last + 1);
+    assert!(world.share_group().members.is_empty());
+}
+
+#[test]
 fn the_first_assignment_does_not_wait_for_the_assignment_interval() {
     let mut world = world();
     world.change_cluster(|cluster| cluster.config.share.assignment_interval = SECOND);

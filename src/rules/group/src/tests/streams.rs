@@ -244,6 +244,17 @@ fn two_members() -> (World, Thread, Thread) {
 }
 
 #[test]
+fn after_any_damaged_record_the_members_join_again_and_get_all_tasks() {
+    let records = two_members().0.log.len();
+    for damaged in 0..records {
+        let (mut world, a, _) = two_members();
+        world.fail_over_without(damaged..damaged + 1);
+        assert_eq!(code(&mut world, a.request()), ErrorCode::UnknownMemberId);
+        assert_eq!(Thread::new("c").beat(&mut world), "0_0 0_1 1_0 1_1");
+    }
+}
+
+#[test]
 fn tasks_are_assigned_while_all_topics_exist_and_fit() {
     let mut world = world_with("");
     let mut a = Thread::new("a");

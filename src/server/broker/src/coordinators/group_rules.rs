@@ -72,6 +72,10 @@ impl Rules for GroupRules {
         }
     }
 
+    fn note_gap(core: &mut GroupCore) {
+        core.groups.note_gap();
+    }
+
     fn activate(&self, core: &mut GroupCore, now: Now) -> Outcome<GroupRules> {
         reachable!("groups: a coordinator has loaded");
         core.with_cluster(|groups| groups.activate(now))

@@ -141,8 +141,8 @@ impl History for Snapshot {
         Box::pin(self.partition.find_damage_from(offset))
     }
 
-    /// Without a record, a group only falls back to its earlier offsets or members. A transaction
-    /// could be aborted after it was committed, so the other coordinators skip nothing.
+    /// Without a record, a group only falls back to its earlier offsets, and its members join again.
+    /// A transaction could be aborted after it was committed, so the other coordinators skip nothing.
     fn skip_damage(&self, offset: Offset) -> Option<Offset> {
         let end = self.view.end_of_damage(offset)?;
         let is_of_groups = self.partition.name.topic.as_str() == CONSUMER_OFFSETS;
