@@ -116,6 +116,14 @@ pub(super) async fn must_serve(
     core: &BTreeSet<usize>,
     tp: PlanPartition,
 ) -> bool {
+    // Until its session ends, the missing node can still become the only in-sync replica. That
+    // session begins again if another controller takes over.
+    let world = &context.cluster.world;
+    let deadline = world.now() + 3 * plan.session();
+    while world.now() < deadline && context.cluster.may_elect_absent_node(tp).await {
+        world.sleep(POLL_INTERVAL).await;
+    }
+
     if context.cluster.awaits_comparison(tp).await || keeps_lone_records(context, plan, tp) {
         return false;
     }

@@ -94,6 +94,25 @@ impl Cluster {
         false
     }
 
+    /// Whether `tp` has no leader, and the controller could still elect a node that is away.
+    pub async fn may_elect_absent_node(&self, tp: PlanPartition) -> bool {
+        let Some(snapshot) = self.any_snapshot().await else {
+            return false;
+        };
+        let topic = snapshot.image.topic(&tp.topic_name());
+        let Some(partition) = topic.and_then(|topic| topic.partition(tp.index())) else {
+            return false;
+        };
+
+        // A sick node keeps its session, and the cluster must set it aside in time.
+        let is_candidate = |node: Cluster| {
+            let id = node.node_id();
+            let is_absent = node.member(|member| member.is_away && !member.is_sick);
+            is_absent && partition.elr.contains(&id) && snapshot.image.is_active(id)
+        };
+        partition.leader.is_none() && self.members().any(is_candidate)
+    }
+
     /// Whether an earlier process of this node did not stop cleanly, or may have lost the proof.
     fn may_have_crashed(&self) -> bool {
         let has_crashed = self.member(|state| {

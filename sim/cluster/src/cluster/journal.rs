@@ -69,14 +69,36 @@ pub fn with_tail(disk: &DiskControl, path: &str) -> Option<Vec<u8>> {
     }
 
     // A tail lies behind what is written, in reserved space. No other entry may hide a difference.
-    let written = file
-        .iter()
-        .rposition(|byte| *byte != 0)
-        .map_or(0, |last| last + 1);
+    let written = written_length(&file);
     let mut segment = with_entries(&file, &entries_of_segment(disk, path)).into_owned();
     segment[..written].copy_from_slice(&file[..written]);
     segment.truncate(reserved.max(file.len()));
     Some(segment)
+}
+
+/// Adds to the `segment` at `path` what follows it in the journals of `other_disks`. A log that was
+/// moved after a kill has left its last records there.
+pub(super) fn add_left_behind(
+    segment: &mut Vec<u8>,
+    other_disks: &[DiskControl],
+    disk: &DiskControl,
+    path: &str,
+) {
+    let entries = entries_in(other_disks, disk, path);
+    if entries.is_empty() {
+        return;
+    }
+
+    let written = written_length(segment);
+    let mut whole = with_entries(segment, &entries).into_owned();
+    whole[..written].copy_from_slice(&segment[..written]);
+    *segment = whole;
+}
+
+/// The length of `file` without the zeroes at its end.
+fn written_length(file: &[u8]) -> usize {
+    let last = file.iter().rposition(|byte| *byte != 0);
+    last.map_or(0, |last| last + 1)
 }
 
 /// The bytes of a `segment` after `entries` were written to their places.

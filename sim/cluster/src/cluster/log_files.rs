@@ -7,11 +7,11 @@ use bytes::Bytes;
 use milena_batch::{Batch, Codecs, Limits};
 use milena_log::epochs::{EpochStart, LeaderEpochs};
 use milena_log::names::{LEADER_EPOCH_CHECKPOINT, LOG_STARTS, SegmentFile, base_of};
-use milena_types::{LeaderEpoch, Offset};
+use milena_types::{ErrorCode, LeaderEpoch, Offset};
 use milena_world::{DiskControl, digest};
 
 use super::Cluster;
-use super::journal::with_tail;
+use super::journal::{add_left_behind, with_tail};
 use super::recovery_points::durable_offsets;
 use crate::observation::{EpochsKnown, LogBatch, Observation, Payload};
 use crate::plan::PlanPartition;
@@ -51,7 +51,7 @@ pub fn have_equal_ends(cluster: &Cluster, tp: PlanPartition) -> bool {
 
 /// The end of the log of `tp` on `disk`.
 pub(crate) fn log_end(disk: &DiskControl, tp: PlanPartition) -> Offset {
-    epochs_of(&batches(disk, &disk.files(), tp, false)).1
+    epochs_of(&batches(disk, &[], &disk.files(), tp, false)).1
 }
 
 /// Where the log of `tp` on `disk` begins: at its first segment, or at its log start.
@@ -124,13 +124,31 @@ pub fn whole_log(member: &Cluster, tp: PlanPartition) -> Vec<LogBatch> {
     log.reverse();
     let topic = member.plan().topics.get(usize::from(tp.topic));
     let preallocates = topic.is_some_and(|topic| topic.config.get("preallocate") == Ok(true));
-    log.extend(batches(&disk, &files, tp, preallocates));
+    let other_disks = disks_with_left_records(member, tp);
+    log.extend(batches(&disk, &other_disks, &files, tp, preallocates));
     log
+}
+
+/// The other disks of `member`, if it is down or keeps `tp` out of service. Their journals may
+/// have the end of the log. A log that serves must have all its records on its own disk.
+fn disks_with_left_records(member: &Cluster, tp: PlanPartition) -> Vec<DiskControl> {
+    let is_out_of_service = member.broker().is_none_or(|broker| {
+        let snapshot = broker.snapshot_now();
+        let found = snapshot.by_name(&tp.topic_name(), tp.index().get());
+        matches!(found, Err(ErrorCode::KafkaStorageError))
+    });
+    if !is_out_of_service {
+        return Vec::new();
+    }
+
+    let has_no_copy = |disk: &DiskControl| !disk.is_populated(&tp.to_string());
+    member.disks().filter(has_no_copy).collect()
 }
 
 /// The batches of `tp` in `files`. A file that ends in invalid bytes ends in a damaged batch.
 fn batches(
     disk: &DiskControl,
+    other_disks: &[DiskControl],
     files: &[String],
     tp: PlanPartition,
     preallocates: bool,
@@ -138,7 +156,10 @@ fn batches(
     let mut batches = Vec::new();
     let mut codecs = Codecs::default();
     for path in log_files(files, tp) {
-        let mut bytes = Bytes::from(with_tail(disk, path).unwrap_or_default());
+        let mut segment = with_tail(disk, path).unwrap_or_default();
+        add_left_behind(&mut segment, other_disks, disk, path);
+
+        let mut bytes = Bytes::from(segment);
         while !bytes.is_empty() {
             if preallocates && bytes.iter().all(|byte| *byte == 0) {
                 break;
