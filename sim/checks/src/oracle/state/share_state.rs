@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Buf;
 use milena_batch::{Batch, Record};
 use milena_broker::DeliveryEpochs;
 use milena_machine::Decide;
@@ -11,6 +12,7 @@ use milena_probe::Digest;
 use milena_share::partition::SharePartition;
 use milena_share::state::{Answer, Operation, Request, ShareKey, ShareStates, StateWrite};
 use milena_types::PartitionIndex;
+use milena_wire::TaggedField;
 use milena_wire::share_record::ShareRecord;
 
 use super::replay::{Model, Replays};
@@ -38,6 +40,9 @@ pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
 const ACKNOWLEDGED: i8 = 2;
 const ARCHIVED: i8 = 4;
 
+/// The tagged field of a snapshot with the leader epochs of the partition's log.
+const KNOWN_EPOCHS_TAG: u32 = 10_001;
+
 #[derive(Default)]
 struct ShareState {
     of_coordinators: Replays<Partitions>,
@@ -57,6 +62,8 @@ struct Stored {
     progress: Progress,
     /// Whether the progress is still what the state epoch began with.
     is_initial: bool,
+    /// The offsets from which a leader had deleted records before the group reached them.
+    skipped_from: Vec<i64>,
 }
 
 /// The first record that is not finished, and the later ones that were delivered or skipped.
@@ -220,6 +227,7 @@ impl Model for Partitions {
                     leader_epoch: value.leader_epoch,
                     progress: progress!(value.start_offset, value.state_batches),
                     is_initial: true,
+                    skipped_from: starts_of_skipped(&value.unknown_tagged_fields),
                 };
                 if let Some(before) = self.stored.remove(&key) {
                     snapshot.replace(before, &*key.group_id == LOSSY_GROUP)?;
@@ -244,9 +252,26 @@ impl Model for Partitions {
     }
 }
 
+/// A snapshot lists the leader epochs of the log with their starts. Deleted records that the group
+/// has never seen have the epoch -1.
+fn starts_of_skipped(tags: &[TaggedField]) -> Vec<i64> {
+    let Some(field) = tags.iter().find(|field| field.tag == KNOWN_EPOCHS_TAG) else {
+        return Vec::new();
+    };
+
+    let mut starts = Vec::new();
+    for mut entry in field.data.chunks_exact(size_of::<i32>() + size_of::<i64>()) {
+        if entry.get_i32() == -1 {
+            starts.push(entry.get_i64());
+        }
+    }
+    starts
+}
+
 impl Stored {
     /// Only a new state epoch may take progress back, or a new leader of a log that `is_lossy`. But
-    /// an operator may set a start offset that the log does not reach in that leader epoch.
+    /// an operator may set a start offset that the log does not reach in that leader epoch. And a
+    /// new leader may still have the records that the group skipped because the last one deleted them.
     fn replace(&mut self, mut before: Stored, is_lossy: bool) -> Result<(), String> {
         never_falls("a state epoch", before.state_epoch, self.state_epoch)?;
         never_falls("a leader epoch", before.leader_epoch, self.leader_epoch)?;
@@ -257,8 +282,10 @@ impl Stored {
         self.is_initial = before.is_initial
             && self.progress.records.is_empty()
             && self.progress.start <= before.progress.start;
-        let may_have_lost = is_lossy && self.leader_epoch > before.leader_epoch;
-        if self.is_initial || may_have_lost {
+        let returns_to_skipped =
+            self.progress.records.is_empty() && before.skipped_from.contains(&self.progress.start);
+        let has_new_leader = self.leader_epoch > before.leader_epoch;
+        if self.is_initial || (has_new_leader && (is_lossy || returns_to_skipped)) {
             return Ok(());
         }
 
@@ -320,6 +347,28 @@ mod tests {
 
     use super::*;
     use crate::oracle::state::examples::*;
+
+    #[test]
+    fn a_new_leader_may_take_progress_back_only_to_skipped_records() {
+        let stored = |leader_epoch, start, skipped_from| Stored {
+            state_epoch: 1,
+            leader_epoch,
+            progress: Progress {
+                start,
+                records: BTreeMap::new(),
+            },
+            is_initial: false,
+            skipped_from,
+        };
+        let follows = |leader_epoch, start| {
+            let before = stored(1, 27, vec![8]);
+            stored(leader_epoch, start, vec![]).replace(before, false)
+        };
+
+        assert!(follows(2, 8).is_ok());
+        assert!(follows(2, 7).is_err());
+        assert!(follows(1, 8).is_err());
+    }
 
     #[test]
     fn a_coordinator_with_another_start_or_a_lower_fence_is_reported() {
