@@ -211,6 +211,17 @@ impl Partition {
             .await
     }
 
+    /// Notes the position of a follower before [`Partition::serve_follower`], which reports any error.
+    pub(crate) async fn note_position(&self, request: FollowerRequest) {
+        if self.directory().has_failed() {
+            return;
+        }
+
+        self.state
+            .with(|state| _ = self.note_follower(state, request))
+            .await;
+    }
+
     /// Notes the position of a follower, unless the logs differ.
     fn note_follower(
         &self,

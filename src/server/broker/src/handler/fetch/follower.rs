@@ -47,6 +47,30 @@ impl Follower {
         })
     }
 
+    /// What this follower asks of `partition`.
+    pub(super) fn request(
+        &self,
+        image: &Image,
+        partition: &Partition,
+        params: &PartitionFetch,
+    ) -> FollowerRequest {
+        let is_sidelined = !self.sidelined.is_empty()
+            && image
+                .partition(partition.id.topic_id, partition.id.partition)
+                .is_some_and(|registered| is_kept_out(&self.sidelined, registered, self.id));
+
+        FollowerRequest {
+            replica: self.id,
+            broker_epoch: self.broker_epoch,
+            leader_epoch: params.leader_epoch,
+            last_fetched: params.last_fetched,
+            from: params.from.max(params.received_end),
+            acknowledged: params.from,
+            log_start: LogStartOffset(params.log_start),
+            is_sidelined,
+        }
+    }
+
     /// Reads `partition`.
     pub(super) async fn read(
         &self,
@@ -60,21 +84,7 @@ impl Follower {
             .unwrap_or(0)
             .min(limit.bytes);
 
-        let is_sidelined = !self.sidelined.is_empty()
-            && image
-                .partition(partition.id.topic_id, partition.id.partition)
-                .is_some_and(|registered| is_kept_out(&self.sidelined, registered, self.id));
-
-        let request = FollowerRequest {
-            replica: self.id,
-            broker_epoch: self.broker_epoch,
-            leader_epoch: params.leader_epoch,
-            last_fetched: params.last_fetched,
-            from: params.from.max(params.received_end),
-            acknowledged: params.from,
-            log_start: LogStartOffset(params.log_start),
-            is_sidelined,
-        };
+        let request = self.request(image, partition, params);
         let answer = partition
             .serve_follower(request, bytes, limit.at_least_one_batch)
             .await?;

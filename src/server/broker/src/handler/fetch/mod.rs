@@ -6,9 +6,11 @@ mod hidden;
 mod remote;
 mod results;
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use milena_metadata::Topic;
 use milena_probe::{always, buggify, sometimes};
 use milena_rpc::{Call, Reply, Request, Response, Ticket};
@@ -46,6 +48,9 @@ const ERRORS_MAX: usize = 1_000;
 /// Most fetches of a follower raise the high watermark, so an immediate answer would double their
 /// number. Under load, the next records come sooner and take the news along.
 const WATERMARK_WAIT: Duration = Duration::from_millis(5);
+
+/// How long the read of one partition may hide from the others what a follower has of them.
+const READ_PATIENCE: Duration = Duration::from_secs(1);
 
 /// The parameters of a fetch. They do not refer to the memory of the request, which is freed while
 /// the fetch waits.
@@ -347,7 +352,8 @@ async fn read_due(broker: &Broker, fetch: &mut Fetch, remote: &mut RemoteFetch) 
     let max_bytes = fetch.max_bytes.min(broker.config.server.fetch_max_bytes);
     let mut previous: Option<(Arc<NamedTopic>, Result<&Topic, ErrorCode>)> = None;
     let mut budget = WorkBudget::new();
-    for number in due {
+    let mut has_unnoted_positions = is_broker;
+    for (done, &number) in due.iter().enumerate() {
         budget.next_partition(&broker.runtime).await;
         let entry = fetch.partitions.entry(number);
 
@@ -393,7 +399,21 @@ async fn read_due(broker: &Broker, fetch: &mut Fetch, remote: &mut RemoteFetch) 
             remote: &mut *remote,
         };
         let entry = fetch.partitions.entry(number);
-        let read = read_partition(sources, fetch, found, &entry.params, limit, &mut results).await;
+        let read = {
+            let reading = read_partition(sources, fetch, found, &entry.params, limit, &mut results);
+            let mut reading = pin!(reading);
+            let later = &due[done + 1..];
+
+            let has_limit = has_unnoted_positions && !later.is_empty();
+            match within_patience(broker, has_limit, &mut reading).await {
+                Some(read) => read,
+                None => {
+                    note_positions(&snapshot, fetch, later).await;
+                    has_unnoted_positions = false;
+                    reading.await
+                }
+            }
+        };
 
         results.has_more |= is_follower && entry.starts_later(&read.data);
         if entry.must_send(&read.data) {
@@ -406,6 +426,42 @@ async fn read_due(broker: &Broker, fetch: &mut Fetch, remote: &mut RemoteFetch) 
     // Consumers that read from followers wait for the high watermark there.
     results.has_more |= results.has_newer_watermark && broker.config.server.rack_aware_reads;
     results
+}
+
+/// The result of `reading`, or `None` if it `has_limit` and takes longer than [`READ_PATIENCE`].
+async fn within_patience<T>(
+    broker: &Broker,
+    has_limit: bool,
+    mut reading: impl Future<Output = T> + Unpin,
+) -> Option<T> {
+    if !has_limit {
+        return Some(reading.await);
+    }
+
+    // Most reads end at once, and need no timer.
+    if let Some(read) = (&mut reading).now_or_never() {
+        return Some(read);
+    }
+    broker.runtime.timeout(READ_PATIENCE, reading).await.ok()
+}
+
+/// Tells the partitions with these `numbers` how far the follower has come, without reading them.
+/// Otherwise one read on a disk that hangs would keep them from committing, and so from a handover.
+async fn note_positions(snapshot: &Snapshot, fetch: &Fetch, numbers: &[u64]) {
+    let Client::Follower(follower) = &fetch.client else {
+        return;
+    };
+
+    sometimes!("a follower's positions were noted during a slow read");
+    for &number in numbers {
+        let entry = fetch.partitions.entry(number);
+        if let Ok(topic) = topic_of(snapshot, &Access::OPEN, &entry.topic, fetch.version)
+            && let Ok(partition) = snapshot.online(topic, entry.params.partition)
+        {
+            let request = follower.request(&snapshot.image, partition, &entry.params);
+            partition.note_position(request).await;
+        }
+    }
 }
 
 fn topic_of<'a>(
