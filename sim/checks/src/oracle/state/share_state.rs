@@ -3,6 +3,7 @@
 //! after it has fenced its predecessors (KIP-932).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use bytes::Buf;
 use milena_batch::{Batch, Record};
@@ -62,8 +63,8 @@ struct Stored {
     progress: Progress,
     /// Whether the progress is still what the state epoch began with.
     is_initial: bool,
-    /// The offsets from which a leader had deleted records before the group reached them.
-    skipped_from: Vec<i64>,
+    /// The offsets that a leader had deleted before the group reached them.
+    skipped: Vec<Range<i64>>,
 }
 
 /// The first record that is not finished, and the later ones that were delivered or skipped.
@@ -227,7 +228,7 @@ impl Model for Partitions {
                     leader_epoch: value.leader_epoch,
                     progress: progress!(value.start_offset, value.state_batches),
                     is_initial: true,
-                    skipped_from: starts_of_skipped(&value.unknown_tagged_fields),
+                    skipped: skipped_offsets(&value.unknown_tagged_fields),
                 };
                 if let Some(before) = self.stored.remove(&key) {
                     snapshot.replace(before, &*key.group_id == LOSSY_GROUP)?;
@@ -254,18 +255,19 @@ impl Model for Partitions {
 
 /// A snapshot lists the leader epochs of the log with their starts. Deleted records that the group
 /// has never seen have the epoch -1.
-fn starts_of_skipped(tags: &[TaggedField]) -> Vec<i64> {
+fn skipped_offsets(tags: &[TaggedField]) -> Vec<Range<i64>> {
     let Some(field) = tags.iter().find(|field| field.tag == KNOWN_EPOCHS_TAG) else {
         return Vec::new();
     };
 
-    let mut starts = Vec::new();
-    for mut entry in field.data.chunks_exact(size_of::<i32>() + size_of::<i64>()) {
-        if entry.get_i32() == -1 {
-            starts.push(entry.get_i64());
-        }
+    let mut skipped = Vec::new();
+    let mut skipped_from = None;
+    let mut data = &field.data[..];
+    while let (Ok(epoch), Ok(start)) = (data.try_get_i32(), data.try_get_i64()) {
+        skipped.extend(skipped_from.map(|from| from..start));
+        skipped_from = (epoch == -1).then_some(start);
     }
-    starts
+    skipped
 }
 
 impl Stored {
@@ -282,8 +284,11 @@ impl Stored {
         self.is_initial = before.is_initial
             && self.progress.records.is_empty()
             && self.progress.start <= before.progress.start;
+        let repeats_nothing = |skipped: &Range<i64>| {
+            skipped.contains(&self.progress.start) && before.progress.start <= skipped.end
+        };
         let returns_to_skipped =
-            self.progress.records.is_empty() && before.skipped_from.contains(&self.progress.start);
+            before.progress.records.is_empty() && before.skipped.iter().any(repeats_nothing);
         let has_new_leader = self.leader_epoch > before.leader_epoch;
         if self.is_initial || (has_new_leader && (is_lossy || returns_to_skipped)) {
             return Ok(());
@@ -350,7 +355,7 @@ mod tests {
 
     #[test]
     fn a_new_leader_may_take_progress_back_only_to_skipped_records() {
-        let stored = |leader_epoch, start, skipped_from| Stored {
+        let stored = |leader_epoch, start| Stored {
             state_epoch: 1,
             leader_epoch,
             progress: Progress {
@@ -358,16 +363,14 @@ mod tests {
                 records: BTreeMap::new(),
             },
             is_initial: false,
-            skipped_from,
-        };
-        let follows = |leader_epoch, start| {
-            let before = stored(1, 27, vec![8]);
-            stored(leader_epoch, start, vec![]).replace(before, false)
+            skipped: vec![8..27, 200..210],
         };
 
-        assert!(follows(2, 8).is_ok());
-        assert!(follows(2, 7).is_err());
-        assert!(follows(1, 8).is_err());
+        assert!(stored(2, 8).replace(stored(1, 27), false).is_ok());
+        assert!(stored(2, 15).replace(stored(1, 27), false).is_ok());
+        assert!(stored(2, 7).replace(stored(1, 27), false).is_err());
+        assert!(stored(1, 8).replace(stored(1, 27), false).is_err());
+        assert!(stored(2, 8).replace(stored(1, 28), false).is_err());
     }
 
     #[test]
