@@ -13,6 +13,7 @@ mod error;
 pub mod format;
 pub mod history;
 mod logins;
+mod metadata_log;
 pub mod orphans;
 mod packs;
 mod policies;

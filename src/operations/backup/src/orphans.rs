@@ -15,16 +15,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use milena_client::{Client, ClientError};
+use milena_client::Client;
 use milena_config::{RESTORE_FROM, RestoreSource};
 use milena_probe::always;
 use milena_runtime::{BoxFuture, ObjectInfo, ObjectStore};
 use milena_tier::{ObjectKind, SegmentKey};
 use milena_tiering::{Catalogue, Record};
-use milena_types::{ErrorCode, Timestamp, TopicId, TopicIdPartition, TopicName, Uuid};
-use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
+use milena_types::{Timestamp, TopicId, TopicIdPartition, TopicName, Uuid};
 
-use crate::{TieredError, catalogues};
+use crate::{TieredError, catalogues, metadata_log};
 
 /// Which of the objects that nothing refers to count as orphans.
 #[derive(Clone, Copy)]
@@ -170,11 +169,14 @@ impl References {
             }
         }
 
-        references.gone = match confirmed_as_gone(client, unlisted).await {
+        references.gone = match metadata_log::vanished_topics(client, &unlisted).await {
             Ok(gone) => gone,
-            Err(error) if policy.includes_abandoned => return Err(error.into()),
+            Err(error) if policy.includes_abandoned => return Err(error),
             // The objects stay either way, and only the reason in the report differs.
-            Err(_) => BTreeSet::new(),
+            Err(error) => {
+                tracing::warn!("the segments of unlisted topics count as in use: {error}");
+                BTreeSet::new()
+            }
         };
         Ok(references)
     }
@@ -236,40 +238,4 @@ impl References {
             Some(Kept::Unrecorded)
         }
     }
-}
-
-/// Those of `topics` that no broker knows. The list of all topics cannot tell: it also omits those
-/// that the user may not describe, and those that one broker has not heard of yet.
-async fn confirmed_as_gone(
-    client: &Client,
-    topics: BTreeSet<TopicId>,
-) -> Result<BTreeSet<TopicId>, ClientError> {
-    if topics.is_empty() {
-        return Ok(topics);
-    }
-
-    let by_id = |id: &TopicId| MetadataRequestTopic {
-        topic_id: *id,
-        name: None,
-        ..Default::default()
-    };
-    let request = MetadataRequest {
-        topics: Some(topics.iter().map(by_id).collect()),
-        allow_auto_topic_creation: false,
-        ..Default::default()
-    };
-
-    let brokers = client.describe_cluster().await?.brokers;
-    let mut denials: BTreeMap<TopicId, usize> = BTreeMap::new();
-    for broker in brokers.keys() {
-        let reply = client.connection(*broker).await?.call(&request).await?;
-        for topic in reply.topics {
-            if topic.error_code == ErrorCode::UnknownTopicId.code() {
-                *denials.entry(topic.topic_id).or_default() += 1;
-            }
-        }
-    }
-
-    denials.retain(|_, count| *count == brokers.len());
-    Ok(denials.into_keys().collect())
 }

@@ -32,6 +32,13 @@ pub enum TieredError {
         topic: TopicName,
         error: Box<ClientError>,
     },
+    #[error(
+        "cannot tell which topics still exist: the broker does not have the controllers' \
+         latest metadata; try again when the quorum is healthy"
+    )]
+    StaleMetadata,
+    #[error("cannot tell which topics still exist without the permission Describe on the cluster")]
+    QuorumHidden,
     #[error("deleting {key}: {error}")]
     NotDeleted { key: String, error: StoreError },
     #[error("{METADATA_TOPIC}-{partition} at offset {offset}: {error}")]

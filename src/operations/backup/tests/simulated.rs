@@ -6,17 +6,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join;
-use milena_backup::Archive;
 use milena_backup::format::Checkpoint;
 use milena_backup::orphans::{Kept, Policy, Survey};
 use milena_backup::restore::{Plan, TopicOptions, stored_topics};
 use milena_backup::restorer::{self, Request};
 use milena_backup::writer::{self, Job, Mode};
+use milena_backup::{Archive, TieredError};
 use milena_bench::{BatchLimit, Benchmark, Controls, Options, ReadBack, Topic};
 use milena_client::{
     Acks, Client, ClientConfig, FetchOptions, NewTopic, Producer, ProducerConfig, ProducerRecord,
 };
 use milena_config::{ServerConfig, parse_properties};
+use milena_node::{Format, Formatting};
 use milena_runtime::sync::Notify;
 use milena_runtime::{ObjectStore, Runtime, StoreLocation};
 use milena_types::{Offset, PartitionIndex, TopicName};
@@ -25,8 +26,14 @@ use milena_world::{Node, StoreFaults, World, double_run, start};
 const LIMIT: Duration = Duration::from_secs(600);
 /// Long enough for a start, or for a node to upload or delete its segments.
 const PAUSE: Duration = Duration::from_secs(10);
+const CLUSTER_ID: &str = "bWlsZW5hLXRlc3QtMDAwMQ";
 const BUCKET: &str = "tier";
 const BACKUP_BUCKET: &str = "backup";
+const WITH_ABANDONED: Policy = Policy {
+    min_age: Duration::ZERO,
+    includes_unrecorded: false,
+    includes_abandoned: true,
+};
 
 #[test]
 fn another_cluster_restores_a_topic_and_keeps_its_objects() {
@@ -48,10 +55,7 @@ fn another_cluster_restores_a_topic_and_keeps_its_objects() {
             };
             let plan = Plan::make(&*store, &sources[0], options).await.unwrap();
             let refusal = plan.create_topic(&old).await.err().unwrap();
-            assert!(
-                matches!(refusal, milena_backup::TieredError::StillExists(_)),
-                "{refusal}"
-            );
+            assert!(matches!(refusal, TieredError::StillExists(_)), "{refusal}");
 
             let restoring = plan.create_topic(&new).await.unwrap();
             restoring.until_adopted().await;
@@ -131,6 +135,54 @@ fn the_segments_of_a_topic_that_is_gone_are_removed_only_on_request() {
             assert_eq!(reasons(&client, Duration::ZERO).await, []);
         });
         cleaned.await.unwrap();
+    });
+}
+
+#[test]
+fn a_broker_without_its_controller_cannot_say_that_a_topic_is_gone() {
+    simulate(|world| async move {
+        let controller = boot_node(
+            &world,
+            "controller",
+            "process.roles=controller\nnode.id=2\n\
+             controller.quorum.voters=2@controller:9093\n\
+             listeners=CONTROLLER://controller:9093\n",
+        );
+        let broker = boot_node(
+            &world,
+            "n1",
+            "process.roles=broker\nnode.id=1\n\
+             controller.quorum.voters=2@controller:9093\n\
+             listeners=PLAINTEXT://n1:9092\n",
+        );
+        let operator = boot(&world, &[]).await;
+        let filled = operator.run(|runtime| async move { fill(&client(&runtime, "n1")).await });
+        let topic = filled.await.unwrap();
+
+        let bucket = world.bucket(BUCKET);
+        bucket.set_faults(|faults| faults.refuses_keys = true);
+        bucket.set_node_faults(&operator, Some(StoreFaults::default()));
+        let deleted = operator.run(|runtime| async move {
+            let client = client(&runtime, "n1");
+            topic.delete(&client).await.unwrap();
+            runtime.sleep(PAUSE).await;
+            assert!(!survey_with_abandoned(&client).await.orphans().is_empty());
+        });
+        deleted.await.unwrap();
+
+        // From now on, the broker would also deny a topic that it has only not heard of.
+        world.partition(&[broker], &[controller]);
+        let refused = operator.run(|runtime| async move {
+            let client = client(&runtime, "n1");
+            let store = store(&runtime);
+            let refusal = Survey::take(&client, &*store, WITH_ABANDONED).await.err();
+            assert!(
+                matches!(refusal, Some(TieredError::StaleMetadata)),
+                "{refusal:?}"
+            );
+            assert_eq!(reasons(&client, Duration::ZERO).await, [Kept::InUse]);
+        });
+        refused.await.unwrap();
     });
 }
 
@@ -247,34 +299,51 @@ fn simulate<Test: Future<Output = ()> + 'static>(test: fn(World) -> Test) {
 /// Starts a cluster of one node on each host, all with one store. Returns a machine for clients.
 async fn boot(world: &World, hosts: &[&'static str]) -> Node {
     for &host in hosts {
-        let properties = format!(
-            "process.roles=broker,controller\nnode.id=1\nlog.dirs=data\n\
+        let role = format!(
+            "process.roles=broker,controller\nnode.id=1\n\
              listeners=PLAINTEXT://{host}:9092,CONTROLLER://{host}:9093\n\
-             advertised.listeners=PLAINTEXT://{host}:9092\n\
-             milena.remote.storage.url=s3://{BUCKET}\n\
-             fetch.max.bytes=1024\n\
-             remote.log.manager.task.interval.ms=500\n\
-             rlmm.config.remote.log.metadata.topic.num.partitions=1\n\
-             rlmm.config.remote.log.metadata.topic.replication.factor=1\n"
+             advertised.listeners=PLAINTEXT://{host}:9092\n"
         );
-        let settings = parse_properties(&properties, "the test").unwrap();
-        let (config, _) = ServerConfig::new(settings).unwrap();
-
-        let node = world.node(host);
-        node.disk("data");
-        node.boot(start(move |runtime: Runtime| {
-            let config = config.clone();
-            async move {
-                let node = milena_node::Node::start(&runtime, config).await.unwrap();
-                panic!("the node failed: {}", node.failed().await);
-            }
-        }));
+        boot_node(world, host, &role);
     }
     world.sleep(PAUSE).await;
 
     let operator = world.node("operator");
     operator.boot_idle();
     operator
+}
+
+/// `role` has the properties that give the node its place in a cluster.
+fn boot_node(world: &World, host: &str, role: &str) -> Node {
+    let properties = format!(
+        "{role}log.dirs=data\n\
+         controller.listener.names=CONTROLLER\n\
+         milena.remote.storage.url=s3://{BUCKET}\n\
+         fetch.max.bytes=1024\n\
+         remote.log.manager.task.interval.ms=500\n\
+         rlmm.config.remote.log.metadata.topic.num.partitions=1\n\
+         rlmm.config.remote.log.metadata.topic.replication.factor=1\n"
+    );
+    let settings = parse_properties(&properties, "the test").unwrap();
+    let (config, _) = ServerConfig::new(settings).unwrap();
+
+    let node = world.node(host);
+    node.disk("data");
+    node.boot(start(move |runtime: Runtime| {
+        let config = config.clone();
+        async move {
+            // Only a node that is a whole cluster formats its own directory.
+            if !config.quorum.is_own {
+                let formatting = Formatting::of_the_rest(CLUSTER_ID, Format::Configured);
+                milena_node::format(&runtime, &config, formatting)
+                    .await
+                    .unwrap();
+            }
+            let node = milena_node::Node::start(&runtime, config).await.unwrap();
+            panic!("the node failed: {}", node.failed().await);
+        }
+    }));
+    node
 }
 
 fn client(runtime: &Runtime, host: &str) -> Client {
@@ -396,13 +465,8 @@ async fn survey(client: &Client, min_age: Duration) -> Survey {
 }
 
 async fn survey_with_abandoned(client: &Client) -> Survey {
-    let policy = Policy {
-        min_age: Duration::ZERO,
-        includes_unrecorded: false,
-        includes_abandoned: true,
-    };
     let store = store(client.runtime());
-    Survey::take(client, &*store, policy).await.unwrap()
+    Survey::take(client, &*store, WITH_ABANDONED).await.unwrap()
 }
 
 /// Why the objects stay. Fails if there is an orphan.

@@ -3,12 +3,12 @@
 use milena_client::{Bytes, Client, Offset};
 use milena_mirror_requests::backups::BackupStatus;
 use milena_tiering::quorums::{are_recovered_apart, recoveries};
-use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 
 use super::layout::Layout;
 use crate::archive::Archive;
 use crate::error::{Error, Result, refuse, unavailable};
 use crate::format::{HEAD, Head, IDENTITY, Identity, seal};
+use crate::metadata_log;
 
 /// Makes an empty prefix the backup of a cluster.
 pub(super) async fn create_backup(archive: &Archive, layout: &Layout) -> Result<Identity> {
@@ -65,13 +65,8 @@ pub(super) fn check_remembered(known: &BackupStatus, identity: Option<&Identity>
 
 /// How far a broker has read the metadata log.
 pub(super) async fn metadata_offset(client: &Client) -> Result<i64> {
-    let request = ApiVersionsRequest {
-        client_software_name: "milena".into(),
-        client_software_version: env!("CARGO_PKG_VERSION").into(),
-        ..Default::default()
-    };
-    let response = client.any_connection().await?.call(&request).await?;
-    Ok(response.finalized_features_epoch.max(0))
+    let broker = client.any_connection().await?;
+    Ok(metadata_log::last_read(&broker).await?.max(0))
 }
 
 /// Shuts out the quorums that the cluster has replaced. They have its ids, and one may hold the claim.
