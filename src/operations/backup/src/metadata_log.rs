@@ -10,9 +10,11 @@ use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTo
 
 use crate::TieredError;
 
-/// How long a broker may take to read what the quorum has committed.
-const CATCH_UP_MAX: Duration = Duration::from_secs(10);
-const CATCH_UP_PAUSE: Duration = Duration::from_millis(100);
+/// How long the search for a broker with the latest metadata may take.
+const SEARCH_MAX: Duration = Duration::from_secs(20);
+/// How long one broker may take to show that it has the latest metadata.
+const ATTEMPT_MAX: Duration = Duration::from_secs(4);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The offset of the last metadata record that `broker` has read.
 pub(crate) async fn last_read(broker: &RpcClient) -> Result<i64, ClientError> {
@@ -36,9 +38,7 @@ pub(crate) async fn vanished_topics(
         return Ok(BTreeSet::new());
     }
 
-    let finding = client
-        .runtime()
-        .timeout(CATCH_UP_MAX, current_broker(client));
+    let finding = client.runtime().timeout(SEARCH_MAX, current_broker(client));
     let broker = finding.await.map_err(|_| TieredError::StaleMetadata)??;
 
     let by_id = |id: &TopicId| MetadataRequestTopic {
@@ -61,28 +61,42 @@ pub(crate) async fn vanished_topics(
     Ok(unknown.map(|topic| topic.topic_id).collect())
 }
 
-/// Waits for a broker that has read all that the quorum had committed when this call began.
+/// Tries one broker after another, until one has read all that the quorum has committed.
 async fn current_broker(client: &Client) -> Result<RpcClient, TieredError> {
-    let committed_end = committed_end(client).await?;
-
-    let broker = client.any_connection().await?;
-    while last_read(&broker).await? + 1 < committed_end {
-        client.runtime().sleep(CATCH_UP_PAUSE).await;
+    loop {
+        // A broker without a controller does not answer for a long time.
+        let attempt = client.runtime().timeout(ATTEMPT_MAX, try_a_broker(client));
+        if let Ok(result) = attempt.await
+            && let Some(broker) = result?
+        {
+            return Ok(broker);
+        }
+        client.runtime().sleep(RETRY_DELAY).await;
     }
-    Ok(broker)
 }
 
-/// The high watermark of the metadata log.
-async fn committed_end(client: &Client) -> Result<i64, TieredError> {
+/// Some broker, if it has caught up with the quorum.
+async fn try_a_broker(client: &Client) -> Result<Option<RpcClient>, TieredError> {
+    let Some(high_watermark) = quorum_high_watermark(client).await? else {
+        return Ok(None);
+    };
+
+    let broker = client.any_connection().await?;
+    while last_read(&broker).await? + 1 < high_watermark {
+        client.runtime().sleep(RETRY_DELAY).await;
+    }
+    Ok(Some(broker))
+}
+
+/// `None` during an election. A deposed leader may still answer for a few seconds, which is far less
+/// than the usual minimum age of an orphan.
+async fn quorum_high_watermark(client: &Client) -> Result<Option<i64>, TieredError> {
     let response = client.describe_quorum().await?;
     if response.error_code == ErrorCode::ClusterAuthorizationFailed.code() {
         return Err(TieredError::QuorumHidden);
     }
 
     let mut logs = response.topics.iter().flat_map(|topic| &topic.partitions);
-    match logs.next() {
-        // A new leader of the quorum does not know the high watermark yet, and says -1.
-        Some(log) if log.error_code == 0 && log.high_watermark >= 0 => Ok(log.high_watermark),
-        _ => Err(TieredError::StaleMetadata),
-    }
+    let known = logs.find(|log| log.error_code == 0 && log.high_watermark >= 0);
+    Ok(known.map(|log| log.high_watermark))
 }

@@ -332,8 +332,8 @@ fn boot_node(world: &World, host: &str, role: &str) -> Node {
     node.boot(start(move |runtime: Runtime| {
         let config = config.clone();
         async move {
-            // Only a node that is a whole cluster formats its own directory.
-            if !config.quorum.is_own {
+            // Nodes that form a cluster together need the same id.
+            if !config.quorum.voters.is_empty() {
                 let formatting = Formatting::of_the_rest(CLUSTER_ID, Format::Configured);
                 milena_node::format(&runtime, &config, formatting)
                     .await
