@@ -48,6 +48,8 @@ struct Known {
     fetched: BTreeMap<TopicName, Instant>,
     /// The topics whose metadata an error has shown to be outdated.
     stale: BTreeSet<TopicName>,
+    /// For each topic, the leaders that have failed a write since its metadata was read.
+    doubted_leaders: BTreeMap<TopicName, BTreeSet<NodeId>>,
     preferred_replica: PreferredReplicas,
     /// The bootstrap server whose turn is next, by position.
     next_bootstrap: usize,
@@ -82,6 +84,12 @@ impl Known {
         self.fetched
             .get(topic)
             .is_none_or(|fetched| now.since(*fetched) >= max_age)
+    }
+
+    /// Whether an error has shown that `leader` may no longer lead its partitions of `topic`.
+    fn doubts(&self, topic: &TopicName, leader: NodeId) -> bool {
+        let doubted = self.doubted_leaders.get(topic);
+        self.stale.contains(topic) || doubted.is_some_and(|leaders| leaders.contains(&leader))
     }
 
     fn needs_metadata(&self, topic: &TopicName, now: Instant, max_age: Duration) -> bool {
@@ -315,6 +323,7 @@ impl Client {
                         if topics.is_none_or(|requested| requested.contains(topic)) {
                             known.fetched.insert(topic.clone(), now);
                             known.stale.remove(topic);
+                            known.doubted_leaders.remove(topic);
                         }
                     }
 
@@ -354,6 +363,17 @@ impl Client {
     pub(crate) async fn mark_stale(&self, topic: &TopicName) {
         self.known
             .with(|known| known.stale.insert(topic.clone()))
+            .await;
+    }
+
+    /// Makes the partitions of `topic` that `leader` has wait for new metadata. The others go on:
+    /// a request for metadata can take seconds, just when a broker is in trouble.
+    pub(crate) async fn doubt_leader(&self, topic: &TopicName, leader: NodeId) {
+        self.known
+            .with(|known| {
+                let doubted = known.doubted_leaders.entry(topic.clone()).or_default();
+                doubted.insert(leader);
+            })
             .await;
     }
 
@@ -473,7 +493,7 @@ impl Client {
                     for partition in partitions {
                         let topic = &partition.topic;
                         match known.cluster.leader(partition) {
-                            Ok(leader) if !known.stale.contains(topic) => {
+                            Ok(leader) if !known.doubts(topic, leader.node) => {
                                 leaders.insert(partition.clone(), leader);
                                 if known.is_expired(topic, now, max_age) {
                                     outdated.insert(topic.clone());

@@ -456,7 +456,8 @@ async fn receive_all(inner: Arc<Inner>, mut to_receive: mpsc::Receiver<Sent>) {
                 let answers = answers(&ready, &reply);
                 for (partition, answer) in &answers {
                     if is_stale_metadata(answer.code) {
-                        inner.client.mark_stale(&partition.topic).await;
+                        let leader = ready.outgoing.node;
+                        inner.client.doubt_leader(&partition.topic, leader).await;
                     }
                 }
                 request_answered(&inner, ready.outgoing.request, &answers).await;
@@ -541,7 +542,7 @@ async fn request_answered(inner: &Inner, request: u64, answers: &BTreeMap<TopicP
 
 async fn request_failed(inner: &Inner, ready: Ready, failure: Failure) {
     for topic in ready.topic_ids.keys() {
-        inner.client.mark_stale(topic).await;
+        inner.client.doubt_leader(topic, ready.outgoing.node).await;
     }
 
     let now = inner.client.runtime.clock.now();

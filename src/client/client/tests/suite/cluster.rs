@@ -101,6 +101,37 @@ impl Test {
     }
 }
 
+#[test]
+fn a_failed_leader_does_not_delay_the_partitions_of_another() {
+    let test = test();
+    let producer = Producer::new(&test.client, ProducerConfig::default());
+    let runtime = test.world.runtime();
+    let brokers = test.cluster.clone();
+    let topic = test.topic.clone();
+    let record =
+        move |index| ProducerRecord::new(topic.clone(), vec![1]).partition(PartitionIndex(index));
+
+    test.world.run(async move {
+        producer.send(record(0)).await.unwrap().await.unwrap();
+
+        // The leader of partition 0 refuses a write, and nobody answers the question who leads now.
+        let refusal = Fault::Answer(ErrorCode::NotLeaderOrFollower);
+        let no_metadata = (ApiKey::Metadata, Fault::LoseReply);
+        brokers.state().faults.push_back((ApiKey::Produce, refusal));
+        brokers.state().faults.extend([no_metadata; 1_000]);
+        let refused = producer.send(record(0)).await.unwrap();
+        runtime.sleep(Duration::from_secs(1)).await;
+
+        let other = producer.send(record(1)).await.unwrap();
+        let delivered = runtime.timeout(Duration::from_secs(1), other).await;
+        assert!(matches!(delivered, Ok(Ok(_))), "partition 1 has waited");
+        assert_eq!(brokers.state().asked[&ApiKey::Produce], [1, 1, 2]);
+
+        brokers.state().faults.clear();
+        refused.await.unwrap();
+    });
+}
+
 /// The operating system accepts connections for a frozen process, which never reads them.
 #[test]
 fn a_frozen_bootstrap_server_does_not_block_the_client() {
