@@ -58,7 +58,7 @@ pub struct DiskSymptoms {
     pub waited_ms: u64,
     /// The longest of those waits that has ended. Earlier releases do not report it.
     pub longest_wait_ms: Option<u64>,
-    /// The most bytes per second that it was given in that time.
+    /// The most bytes per second that it was given in that time, and a block for each recent sync.
     pub load: u64,
 }
 

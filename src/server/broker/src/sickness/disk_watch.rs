@@ -59,10 +59,7 @@ impl DiskWatch {
             let now = self.runtime.clock.now();
             state.reads.add(self.work.reads.take(), now);
             state.writes.add(self.work.writes.take(), now);
-
-            let mut syncs = self.work.syncs.take();
-            syncs.bytes += syncs.calls * SYNC_BYTES;
-            state.syncs.add(syncs, now);
+            state.syncs.add(self.work.syncs.take(), now);
         });
     }
 
@@ -83,6 +80,10 @@ impl DiskWatch {
                 let longest = calls.longest_wait().as_millis() as u64;
                 symptoms.longest_wait_ms = symptoms.longest_wait_ms.max(Some(longest));
             }
+
+            // Bytes that were written half a minute ago may still be on their way to the disk, but a
+            // sync that has ended leaves no work behind. So only recent syncs explain a delay.
+            symptoms.load += state.syncs.recent_calls_per_second() * SYNC_BYTES;
             symptoms
         })
     }

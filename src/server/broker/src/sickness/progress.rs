@@ -97,6 +97,13 @@ impl Progress {
             .fold(0, u64::max)
     }
 
+    /// The rate of calls in the last two windows.
+    pub(super) fn recent_calls_per_second(&self) -> u64 {
+        let span = self.window * 2;
+        let calls: u64 = self.within(span).map(|reading| reading.calls).sum();
+        calls / span.as_secs()
+    }
+
     fn within(&self, span: Duration) -> impl Iterator<Item = &Reading> {
         let newest_first = self.entries.iter().rev();
         newest_first
@@ -127,6 +134,26 @@ mod tests {
             progress.add(reading, now);
         }
         progress.delay().as_millis()
+    }
+
+    #[test]
+    fn the_bytes_of_a_burst_are_remembered_longer_than_its_calls() {
+        let mut progress = Progress::new(Duration::from_secs(4));
+        let burst = Reading {
+            calls: 800,
+            bytes: 8_000,
+            ..Reading::default()
+        };
+        let mut now = Instant(0);
+        progress.add(burst, now);
+        assert_eq!(progress.recent_calls_per_second(), 100);
+
+        for _ in 0..10 {
+            now = now.after(Duration::from_secs(1));
+            progress.add(Reading::default(), now);
+        }
+        assert_eq!(progress.recent_calls_per_second(), 0);
+        assert_eq!(progress.load(), 1_000);
     }
 
     #[test]
