@@ -455,10 +455,8 @@ async fn receive_all(inner: Arc<Inner>, mut to_receive: mpsc::Receiver<Sent>) {
             Ok(reply) => {
                 let answers = answers(&ready, &reply);
                 for (partition, answer) in &answers {
-                    if is_stale_metadata(answer.code) {
-                        let leader = ready.outgoing.node;
-                        inner.client.doubt_leader(&partition.topic, leader).await;
-                    }
+                    note_stale_metadata(&inner, &partition.topic, ready.outgoing.node, answer.code)
+                        .await;
                 }
                 request_answered(&inner, ready.outgoing.request, &answers).await;
             }
@@ -470,6 +468,18 @@ async fn receive_all(inner: Arc<Inner>, mut to_receive: mpsc::Receiver<Sent>) {
                 request_failed(&inner, ready, failure).await;
             }
         }
+    }
+}
+
+/// Tells the client what the answer `code` of `leader` says about the metadata of `topic`.
+async fn note_stale_metadata(inner: &Inner, topic: &TopicName, leader: NodeId, code: ErrorCode) {
+    match code {
+        // The topic may have been made again, with another number of partitions.
+        ErrorCode::UnknownTopicId
+        | ErrorCode::InconsistentTopicId
+        | ErrorCode::UnknownTopicOrPartition => inner.client.mark_stale(topic).await,
+        code if is_stale_metadata(code) => inner.client.doubt_leader(topic, leader).await,
+        _ => {}
     }
 }
 
