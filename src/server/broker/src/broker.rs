@@ -54,6 +54,7 @@ use crate::replication::fetcher::FetcherContext;
 use crate::replication::fetchers::Fetchers;
 use crate::replication::isr_changes::IsrChanges;
 use crate::replication::leader_addresses::LeaderAddresses;
+use crate::replication::working_fetchers::WorkingFetchers;
 use crate::replication::{lag_checks, replica_repair};
 use crate::replication_throttles::Throttles;
 use crate::schema_validation::SchemaValidation;
@@ -294,6 +295,7 @@ impl Broker {
             throttle: services.throttles.follower.clone(),
             unreachable: runtime.shared(Default::default()),
             addresses: LeaderAddresses::new(runtime),
+            working: WorkingFetchers::new(runtime),
             peers: sickness.peers.clone(),
             tier: tier.clone(),
             recorder: recorder.clone(),

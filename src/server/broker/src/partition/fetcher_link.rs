@@ -37,6 +37,12 @@ impl FetcherLink {
         is_new
     }
 
+    /// Assigns the partition to `to`, unless new metadata has taken it from `from` meanwhile. Returns
+    /// whether `to` has got it now.
+    pub(crate) fn pass(&mut self, from: &FetcherChanges, to: &FetcherChanges) -> bool {
+        is_same(&self.assigned, from) && self.assign(to)
+    }
+
     /// Takes the partition from all fetchers.
     pub(crate) fn release(&mut self) {
         self.notify();
@@ -98,5 +104,22 @@ mod tests {
 
         link.release();
         assert!(new.take().contains(&id) && !link.claim(&new));
+    }
+
+    #[test]
+    fn a_fetcher_passes_on_only_what_is_still_assigned_to_it() {
+        let world = SteppedWorld::new();
+        let [own, sibling, of_new_leader] =
+            [(); 3].map(|()| Arc::new(Changes::new(&world.runtime())));
+        let mut link = FetcherLink::new(TopicIdPartition {
+            topic_id: Uuid::ONE,
+            partition: PartitionIndex(0),
+        });
+        assert!(link.assign(&own) && link.claim(&own));
+        assert!(link.pass(&own, &sibling) && link.claim(&sibling));
+
+        assert!(link.assign(&of_new_leader));
+        assert!(!link.pass(&sibling, &own));
+        assert!(link.claim(&of_new_leader));
     }
 }

@@ -83,6 +83,11 @@ impl Partition {
         self.state.with(|state| state.fetcher.assign(fetcher)).await
     }
 
+    /// Assigns the partition to the fetcher `to` if it is assigned to `from`. Returns whether it did.
+    pub(crate) async fn pass_fetcher(&self, from: &FetcherChanges, to: &FetcherChanges) -> bool {
+        self.state.with(|state| state.fetcher.pass(from, to)).await
+    }
+
     /// Hands the partition over if it is assigned to `fetcher`. Returns whether `fetcher` has it.
     pub(crate) async fn claim_for(&self, fetcher: &FetcherChanges) -> bool {
         self.state.with(|state| state.fetcher.claim(fetcher)).await

@@ -41,6 +41,7 @@ use crate::replication::leader_addresses::LeaderAddresses;
 use crate::replication::leader_offsets::LeaderOffsets;
 use crate::replication::syncing_answers::{SyncingAnswers, SyncingEnds};
 use crate::replication::tiered_start::TieredStarts;
+use crate::replication::working_fetchers::WorkingFetchers;
 use crate::replication_throttles::Throttle;
 use crate::sickness::peer_probes::PeerProbes;
 use crate::tier::Tier;
@@ -65,6 +66,7 @@ pub(crate) struct FetcherContext {
     /// may be the first to reach it again.
     pub(crate) unreachable: Shared<BTreeMap<NodeId, String>>,
     pub(crate) addresses: LeaderAddresses,
+    pub(crate) working: WorkingFetchers,
     pub(crate) peers: PeerProbes,
     pub(crate) tier: Option<Tier>,
 }
@@ -72,6 +74,8 @@ pub(crate) struct FetcherContext {
 struct Fetcher {
     context: FetcherContext,
     leader: NodeId,
+    /// Whether it is for replicas in the ISR.
+    is_in_sync: bool,
     followed: FollowedPartitions,
     /// Those of them that can be fetched now.
     wanted: Wanted,
@@ -91,15 +95,18 @@ struct Fetcher {
     throttled_until: Option<Instant>,
     /// The number of requests in a row without an answer.
     failures: u32,
+    /// When the first of its attempts in a row to connect has failed.
+    unconnected_since: Option<Instant>,
 }
 
 /// Starts a fetcher for partitions of `leader`.
-pub(crate) fn start(context: &FetcherContext, leader: NodeId) -> Inbox {
+pub(crate) fn start(context: &FetcherContext, leader: NodeId, is_in_sync: bool) -> Inbox {
     let inbox = Inbox::new(&context.runtime);
     let changed = inbox.changes.clone();
     let mut fetcher = Fetcher {
         context: context.clone(),
         leader,
+        is_in_sync,
         followed: FollowedPartitions::new(inbox.clone()),
         wanted: Wanted::new(),
         client: None,
@@ -113,6 +120,7 @@ pub(crate) fn start(context: &FetcherContext, leader: NodeId) -> Inbox {
         tiered_starts: TieredStarts::new(&context.runtime, context.tier.clone(), changed),
         throttled_until: None,
         failures: 0,
+        unconnected_since: None,
     };
 
     context
@@ -143,6 +151,7 @@ impl Fetcher {
         if self.followed.is_empty() {
             self.client = None;
             self.failures = 0;
+            self.unconnected_since = None;
         }
         if self.wanted.is_empty() {
             self.syncing.clear();
@@ -150,7 +159,12 @@ impl Fetcher {
         }
 
         let was_connected = self.client.is_some();
-        match self.fetch().await {
+        let result = self.fetch().await;
+        if self.is_in_sync {
+            self.share_connection(&result).await;
+        }
+
+        match result {
             Ok(()) => {
                 self.failures = 0;
                 if !was_connected && self.client.is_some() {
@@ -167,6 +181,28 @@ impl Fetcher {
                 self.failures = self.failures.saturating_add(1);
                 self.context.runtime.sleep(wait).await;
             }
+        }
+    }
+
+    /// Offers a connection that works to other fetchers, or uses theirs if the leader accepts no new
+    /// one. The partitions return with their next change in the metadata.
+    async fn share_connection(&mut self, result: &Result<(), FetchError>) {
+        let now = self.context.runtime.clock.now();
+        let working = &self.context.working;
+
+        if !matches!(result, Err(FetchError::NotConnected(_))) {
+            self.unconnected_since = None;
+            if result.is_ok() && self.client.is_some() {
+                working.note_answer(self.leader, &self.followed.inbox, now);
+            }
+            return;
+        }
+
+        // An earlier answer may be the last one of a leader that has stopped since.
+        let since = *self.unconnected_since.get_or_insert(now);
+        if let Some(other) = working.answered_after(self.leader, since) {
+            sometimes!("a fetcher that could not connect gave its partitions to another");
+            self.followed.pass_to(&other).await;
         }
     }
 

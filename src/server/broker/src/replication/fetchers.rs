@@ -48,7 +48,7 @@ impl Fetchers {
             return self.release(partition).await;
         };
 
-        let start = || fetcher::start(&self.context, slot.leader);
+        let start = || fetcher::start(&self.context, slot.leader, slot.is_in_sync);
         let inbox = self
             .started
             .with(|started| started.entry(slot).or_insert_with(start).clone())

@@ -42,11 +42,15 @@ impl Inbox {
     pub(crate) async fn assign(&self, partition: &Arc<Partition>) {
         let is_new = partition.assign_fetcher(&self.changes).await;
         if is_new {
-            self.arrivals
-                .with(|arrivals| arrivals.insert(partition.id, partition.clone()))
-                .await;
-            self.changes.add(partition.id);
+            self.announce(partition).await;
         }
+    }
+
+    async fn announce(&self, partition: &Arc<Partition>) {
+        self.arrivals
+            .with(|arrivals| arrivals.insert(partition.id, partition.clone()))
+            .await;
+        self.changes.add(partition.id);
     }
 }
 
@@ -87,6 +91,18 @@ impl FollowedPartitions {
         }
 
         due
+    }
+
+    /// Assigns the partitions of this fetcher to `other`.
+    pub(crate) async fn pass_to(&self, other: &Inbox) {
+        for partition in self.partitions.values() {
+            if partition
+                .pass_fetcher(&self.inbox.changes, &other.changes)
+                .await
+            {
+                other.announce(partition).await;
+            }
+        }
     }
 
     /// Makes a partition due in the next round, without waking the fetcher.

@@ -16,3 +16,4 @@ pub(crate) mod leader_offsets;
 pub(crate) mod replica_repair;
 mod syncing_answers;
 pub(crate) mod tiered_start;
+pub(crate) mod working_fetchers;
