@@ -159,9 +159,13 @@ impl Fetcher {
         }
 
         let was_connected = self.client.is_some();
+        // This is asked before the attempt: one that began during an outage can fail after its end.
+        let working_fetcher = self.working_fetcher();
         let result = self.fetch().await;
-        if self.is_in_sync {
-            self.share_connection(&result).await;
+        self.note_connection(&result);
+
+        if let (Err(FetchError::NotConnected(_)), Some(other)) = (&result, working_fetcher) {
+            return self.pass_partitions_to(&other).await;
         }
 
         match result {
@@ -184,26 +188,41 @@ impl Fetcher {
         }
     }
 
-    /// Offers a connection that works to other fetchers, or uses theirs if the leader accepts no new
-    /// one. The partitions return with their next change in the metadata.
-    async fn share_connection(&mut self, result: &Result<(), FetchError>) {
-        let now = self.context.runtime.clock.now();
-        let working = &self.context.working;
+    /// Another fetcher that the leader has answered since this one has been unable to connect.
+    fn working_fetcher(&self) -> Option<Inbox> {
+        let since = self.unconnected_since?;
+        self.context.working.answered_after(self.leader, since)
+    }
 
-        if !matches!(result, Err(FetchError::NotConnected(_))) {
-            self.unconnected_since = None;
-            if result.is_ok() && self.client.is_some() {
-                working.note_answer(self.leader, &self.followed.inbox, now);
-            }
+    /// Only fetchers of in-sync replicas share connections. A replica that catches up would hold
+    /// back the others, and no writer waits for it.
+    fn note_connection(&mut self, result: &Result<(), FetchError>) {
+        if !self.is_in_sync {
             return;
         }
 
-        // An earlier answer may be the last one of a leader that has stopped since.
-        let since = *self.unconnected_since.get_or_insert(now);
-        if let Some(other) = working.answered_after(self.leader, since) {
-            sometimes!("a fetcher that could not connect gave its partitions to another");
-            self.followed.pass_to(&other).await;
+        let now = self.context.runtime.clock.now();
+        self.unconnected_since = match result {
+            Err(FetchError::NotConnected(_)) => self.unconnected_since.or(Some(now)),
+            _ => None,
+        };
+        if result.is_ok() && self.client.is_some() {
+            let own = &self.followed.inbox;
+            self.context.working.note_answer(self.leader, own, now);
         }
+    }
+
+    /// The partitions return with their next change in the metadata.
+    async fn pass_partitions_to(&mut self, other: &Inbox) {
+        sometimes!("a fetcher that could not connect gave its partitions to another");
+        self.client = None;
+        self.followed.pass_to(other).await;
+        self.log_recovery();
+
+        // The other fetcher takes them when its current fetch has ended.
+        let replication = &self.context.config.server.replication;
+        let wait = replication.fetch_wait_max.max(fetch_backoff::FIRST);
+        self.context.runtime.sleep(wait).await;
     }
 
     fn backoff_max(&self) -> Duration {

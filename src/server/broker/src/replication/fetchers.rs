@@ -1,7 +1,8 @@
 //! Assigns the followers on this node to fetchers. Each fetcher has its own task and connection, and
 //! each response waits for all its reads. So partitions share a fetcher only if they have the same
 //! leader and the same log directory, and are all in the ISR or all outside it. Then neither a slow
-//! disk nor a replica that catches up on cold records holds back the fetches of the others.
+//! disk nor a replica that catches up on cold records holds back the fetches of the others. The one
+//! exception is in `working_fetchers`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

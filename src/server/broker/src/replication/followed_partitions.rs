@@ -17,7 +17,7 @@ use crate::partition::fetcher_link::FetcherChanges;
 pub(crate) struct Inbox {
     pub(crate) changes: FetcherChanges,
     /// The partitions that were assigned since the fetcher looked last.
-    arrivals: Shared<BTreeMap<TopicIdPartition, Arc<Partition>>>,
+    arrivals: Shared<Vec<Arc<Partition>>>,
 }
 
 /// The partitions of one fetcher.
@@ -34,7 +34,7 @@ impl Inbox {
     pub(crate) fn new(runtime: &Runtime) -> Inbox {
         Inbox {
             changes: Arc::new(Changes::new(runtime)),
-            arrivals: runtime.shared(BTreeMap::new()),
+            arrivals: runtime.shared(Vec::new()),
         }
     }
 
@@ -48,7 +48,7 @@ impl Inbox {
 
     async fn announce(&self, partition: &Arc<Partition>) {
         self.arrivals
-            .with(|arrivals| arrivals.insert(partition.id, partition.clone()))
+            .with(|arrivals| arrivals.push(partition.clone()))
             .await;
         self.changes.add(partition.id);
     }
@@ -77,9 +77,12 @@ impl FollowedPartitions {
         let mut due = self.inbox.changes.take();
         due.append(&mut self.due);
 
-        for (id, partition) in self.inbox.arrivals.with(std::mem::take).await {
-            self.partitions.insert(id, partition);
-            due.insert(id);
+        for partition in self.inbox.arrivals.with(std::mem::take).await {
+            // A replica that was replaced after another fetcher passed it on must not hide its successor.
+            if partition.claim_for(&self.inbox.changes).await {
+                due.insert(partition.id);
+                self.partitions.insert(partition.id, partition);
+            }
         }
 
         // An idle partition does not notice that its disk has failed. It must leave the session,
