@@ -183,6 +183,12 @@ impl Judge {
         self.with(|state| state.model.allow_loss(topic));
     }
 
+    /// Stops comparing the replicas of a partition with its committed records, since a script lets
+    /// its leader tell the followers lies.
+    pub fn distrust_partition(&self, id: TopicIdPartition) {
+        self.with(|state| state.model.distrust_partition(id));
+    }
+
     /// Stops checking `rules`, whose premises a script is about to break.
     ///
     /// # Panics

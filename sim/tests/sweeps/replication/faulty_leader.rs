@@ -267,11 +267,16 @@ async fn follow_faulty_leader(operator: &Operator) {
     // The followers will have batches that no leader has appended, with gaps, and a false log start.
     let judge = operator.run.judge();
     judge.suspend(&["log-state", "retained", "witness-overclaims"]);
+    let faulty = &operator.brokers[0];
+    for index in 0..PARTITIONS {
+        if operator.partition(index).leader == Some(faulty.node_id()) {
+            judge.distrust_partition(operator.partition_id(index));
+        }
+    }
     leaders[0].is_faulty.store(true, Ordering::Relaxed);
     operator.sleep_ms(20_000).await;
 
     // without the faulty leader, the other brokers serve their partitions
-    let faulty = &operator.brokers[0];
     faulty.take_down();
     operator.sleep_ms(FAILOVER_MS).await;
     for index in 0..PARTITIONS {

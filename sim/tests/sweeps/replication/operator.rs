@@ -10,7 +10,7 @@ use milena_sim::cluster::Cluster;
 use milena_sim::cluster::journal::with_tail;
 use milena_sim::plan::{Fault, PORT};
 use milena_sim::run::ScriptedRun;
-use milena_types::{PartitionIndex, TopicName};
+use milena_types::{PartitionIndex, TopicIdPartition, TopicName};
 use milena_wire::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
 };
@@ -156,6 +156,15 @@ impl Operator {
         metadata
             .partition(TOPIC, PartitionIndex(index))
             .expect("the topic exists")
+    }
+
+    pub fn partition_id(&self, index: i32) -> TopicIdPartition {
+        let metadata = self.run.cluster().metadata();
+        let topic_id = metadata.with_image(|image| image.topic(TOPIC).map(|topic| topic.id));
+        TopicIdPartition {
+            topic_id: topic_id.expect("the topic exists"),
+            partition: PartitionIndex(index),
+        }
     }
 
     /// Waits until all brokers serve, and all their replicas are in the ISR.

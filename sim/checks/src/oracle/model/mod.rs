@@ -81,6 +81,10 @@ impl Kafka {
         self.ledger.given_up.insert(topic.to_owned());
     }
 
+    pub(super) fn distrust_partition(&mut self, id: TopicIdPartition) {
+        self.ledger.forget(id);
+    }
+
     /// Takes what must be allowed from now on.
     pub(super) fn excuse(&mut self, excuses: &Arc<Excuses>) {
         self.ledger.excuse(excuses);
