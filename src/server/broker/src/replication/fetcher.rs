@@ -217,7 +217,7 @@ impl Fetcher {
         sometimes!("a fetcher that could not connect gave its partitions to another");
         self.client = None;
         self.followed.pass_to(other).await;
-        self.log_recovery();
+        self.log_sharing();
 
         // The other fetcher takes them when its current fetch has ended.
         let replication = &self.context.config.server.replication;
@@ -261,6 +261,22 @@ impl Fetcher {
             let what = format!("fetches from broker {} again", self.leader);
             self.record(EventKind::Other, &what);
         }
+    }
+
+    fn log_sharing(&self) {
+        // The leader does answer, so its next failure is news again.
+        let unreachable = &self.context.unreachable;
+        unreachable.with_now(|leaders| leaders.remove(&self.leader));
+
+        tracing::warn!(
+            leader = %self.leader,
+            "a leader accepts no new connection; fetching over an open one"
+        );
+        let what = format!(
+            "fetches from broker {} over an open connection, because it accepts no new one",
+            self.leader
+        );
+        self.record(EventKind::Other, &what);
     }
 
     fn record(&self, kind: EventKind, what: &str) {

@@ -1,8 +1,9 @@
 //! Which fetcher has last heard from each leader.
 //!
 //! A leader may refuse new connections and keep the open ones, for example behind a changed firewall.
-//! Kafka's follower then goes on, because all partitions share one connection. Here a partition on
-//! another disk needs a new one. So a fetcher that cannot connect gives its partitions to one that works.
+//! With its default of one fetcher for each leader, Kafka's follower needs no further connection. Here
+//! a partition on another disk needs a new one. So a fetcher that cannot connect gives its partitions
+//! to one that works.
 
 use std::collections::BTreeMap;
 
