@@ -71,7 +71,7 @@ PROOFS = {
     "public-api": "tests/proofs/upgrade/public-api",
 }
 
-# `museum` takes many hours, and rewrites the table of the planted bugs.
+# `museum` takes many hours, and rewrites the measurements of the planted bugs.
 MEASUREMENTS = {
     "registry-size": "tests/run-python tests/bench/registry.py",
     "streams-cost": "tests/run-python tests/proofs/streams/bench.py {milena}",

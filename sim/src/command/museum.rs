@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use super::hunt::span;
 use super::output::ProgressBar;
 use super::{Problem, jobs, root};
+use crate::museum::scores::Scores;
 use crate::museum::shrunk::{only_option, read_plan};
 use crate::museum::{
     Build, FIRST_SEED, PAGE, PlantedBug, Progress, RANGES, Record, SWITCH, TimedSearch,
@@ -39,7 +40,7 @@ recently changed crates first
   cargo sim museum --check --at-most 0  all patches apply
   cargo sim museum kafka-13194 --replay --html run.html    show its failure, as `cargo sim \
 replay` does
-  cargo sim museum --table              write docs/internals/museum.md")]
+  cargo sim museum --cpu 90s --table    search for each bug, and write docs/internals/museum.md")]
 pub(super) struct Museum {
     /// The bugs by name; all if none is given.
     #[arg(value_name = "ID")]
@@ -61,7 +62,7 @@ pub(super) struct Museum {
     families: bool,
     /// Search for each bug with all checks for this much CPU time, and print the first seed that
     /// finds it.
-    #[arg(long, value_name = "TIME", value_parser = span, conflicts_with_all = ["check", "ranges", "explore", "families", "replay", "table"])]
+    #[arg(long, value_name = "TIME", value_parser = span, conflicts_with_all = ["check", "ranges", "explore", "families", "replay"])]
     cpu: Option<Duration>,
     /// With --cpu: the first seed.
     #[arg(long, value_name = "SEED", default_value_t = FIRST_SEED, requires = "cpu")]
@@ -81,7 +82,7 @@ pub(super) struct Museum {
     /// Replay the shrunk failure of one bug; what follows are options of `cargo sim replay`.
     #[arg(long, num_args = 0.., allow_hyphen_values = true, value_name = "HOW", requires = "ids")]
     replay: Option<Vec<String>>,
-    /// Measure nothing and write docs/internals/museum.md.
+    /// Write docs/internals/museum.md: with the results of --cpu, or else with the saved ones.
     #[arg(long, conflicts_with = "check")]
     table: bool,
     /// How many seeds run at a time [default: the number of cores]
@@ -117,15 +118,11 @@ pub(super) fn museum(museum: &Museum) -> Result<bool, Problem> {
         return only_build(museum, &root, &build, &bugs);
     }
 
-    let mut good = true;
     if let Some(budget) = museum.cpu {
-        build.program()?;
-        for bug in &bugs {
-            good &= search_one(museum, &build, bug, budget);
-        }
-        return Ok(good);
+        return search_all(museum, &root, &build, &bugs, budget);
     }
 
+    let mut good = true;
     if let Some(count) = museum.explore {
         for bug in &bugs {
             good &= print_result(museum, bug, || explore_one(museum, &build, bug, count));
@@ -140,15 +137,23 @@ pub(super) fn museum(museum: &Museum) -> Result<bool, Problem> {
         return Ok(good);
     }
 
-    if !museum.table {
-        for bug in &bugs {
-            good &= print_result(museum, bug, || measure_one(museum, &build, bug));
-        }
+    if museum.table {
+        write_page(&root)?;
+        return Ok(true);
     }
 
-    let all = planted_bugs(&root, &[])?;
-    fs::write(root.join(PAGE), page(&root, &all)).map_err(|error| format!("{PAGE}: {error}"))?;
+    for bug in &bugs {
+        good &= print_result(museum, bug, || measure_one(museum, &build, bug));
+    }
     Ok(good)
+}
+
+fn write_page(root: &Path) -> Result<(), String> {
+    // The page would take damaged scores for none.
+    Scores::load(root)?;
+
+    let all = planted_bugs(root, &[])?;
+    fs::write(root.join(PAGE), page(root, &all)).map_err(|error| format!("{PAGE}: {error}"))
 }
 
 /// Builds the simulator, provided that it can hold all of `bugs`.
@@ -299,14 +304,51 @@ fn list(found: &[Option<u64>]) -> String {
     each.collect::<Vec<_>>().join(", ")
 }
 
-/// Searches for `bug` for `budget` of CPU time, and prints the result. Returns whether all went well.
-fn search_one(museum: &Museum, build: &Build, bug: &PlantedBug, budget: Duration) -> bool {
+/// Searches for each of `bugs` for `budget` of CPU time. Returns whether all were found.
+fn search_all(
+    museum: &Museum,
+    root: &Path,
+    build: &Build,
+    bugs: &[PlantedBug],
+    budget: Duration,
+) -> Result<bool, Problem> {
+    let mut scores = if museum.table {
+        Scores::load(root)?.with_budget(budget)?
+    } else {
+        Scores::default()
+    };
+    build.program()?;
+
+    let mut good = true;
+    for bug in bugs {
+        good &= search_one(museum, build, bug, budget, &mut scores);
+    }
+
+    if museum.table {
+        scores.save(root)?;
+        write_page(root)?;
+    }
+    Ok(good)
+}
+
+/// Searches for `bug`, prints the result and adds it to `scores`. Returns whether all went well.
+fn search_one(
+    museum: &Museum,
+    build: &Build,
+    bug: &PlantedBug,
+    budget: Duration,
+    scores: &mut Scores,
+) -> bool {
     let begun = Instant::now();
     let jobs = jobs(museum.jobs);
     let search = match build.search_for(bug, museum.from, budget, jobs) {
         Ok(search) => search,
-        Err(problem) => return print_line(museum, bug, begun, Err(problem), json!({})),
+        Err(problem) => {
+            scores.bugs.remove(&bug.id);
+            return print_line(museum, bug, begun, Err(problem), json!({}));
+        }
     };
+    scores.add(&bug.id, &search);
 
     let mut result = describe(bug, &search);
     let broken = search

@@ -8,6 +8,7 @@ mod families;
 mod measure;
 mod patch;
 mod record;
+pub(crate) mod scores;
 mod search;
 pub(crate) mod shrunk;
 mod switched;

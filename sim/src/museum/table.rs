@@ -3,7 +3,8 @@
 use std::fmt::Write;
 use std::path::Path;
 
-use super::{PlantedBug, RANGES, Record};
+use super::PlantedBug;
+use super::scores::{Score, Scores};
 
 /// The page, under the repository.
 pub const PAGE: &str = "docs/internals/museum.md";
@@ -20,15 +21,14 @@ sources contain none of them. [Three famous bugs](three-bugs.md) tells what some
 ```sh
 cargo sim museum kip-101 --replay              # show the saved failure of one bug
 cargo sim museum kip-101 --cpu 90s --shrink    # find a new failure, and save it as a small plan
-cargo sim museum --cpu 90s                     # the first seed that finds each bug, and the rule
-cargo sim museum                               # measure the table below; it takes hours
+cargo sim museum --cpu 90s --table             # search for each bug, and write the table below
+cargo sim museum                               # the median of 20 searches for each; it takes hours
 ```
 
 A seed finds a bug only if it fails with the bug on, and passes every check with the bug off. \
 Searches use the nodes and the
-focus of the table. The table counts only failures of the bug's own check, and `--cpu` those of \
-any check; it needs Linux.
-An exhibit's `measured.json` says whether the unit tests of the changed crates pass with it, if that was tried.
+focus of the table. `--cpu` needs Linux, and counts a failure of any check. The medians count only the check that the bug's
+`bug.toml` names. They go into its `measured.json`, which also says whether the unit tests of the changed crates pass with the bug.
 
 ## Use the simulator directly
 
@@ -82,16 +82,27 @@ again leaves the ISR before it
 
 /// The page, made of `bugs` and their measurements under `root`.
 pub fn page(root: &Path, bugs: &[PlantedBug]) -> String {
+    // Without readable scores, every row says that its bug was not searched for.
+    let scores = Scores::load(root).unwrap_or_default();
+    let is_found = |bug: &&PlantedBug| {
+        let score = scores.bugs.get(&bug.id);
+        score.is_some_and(|score| score.rule.is_some())
+    };
+
     let mut page = HEAD.to_owned();
 
     // writing to a string cannot fail
     let _ = write!(
         page,
-        "*Seeds* is the median number of seeds until the check fails, over {RANGES} ranges of \
-         seeds, or as many as the brackets say; *nodes* is the size of the cluster, and *focus* \
+        "With {} CPU seconds for each, seeds find {} of these {} bugs. *Seeds* is how many ran \
+         until one failed, and *check* the first rule that it broke. Each row is a single search, \
+         so other seeds take longer or shorter. *Nodes* is the size of the cluster, and *focus* \
          the subject of the seeds.\n\n\
          | name | what it brings back | source | check | seeds | nodes | focus |\n\
-         | --- | --- | --- | --- | ---: | ---: | --- |\n"
+         | --- | --- | --- | --- | ---: | ---: | --- |\n",
+        scores.budget_seconds,
+        bugs.iter().filter(is_found).count(),
+        bugs.len()
     );
 
     for bug in bugs {
@@ -99,22 +110,23 @@ pub fn page(root: &Path, bugs: &[PlantedBug]) -> String {
             id,
             bug: what,
             source,
-            check,
             nodes,
             ..
         } = bug;
         let focus = bug.subject();
 
-        let record = Record::load(root, bug);
-        let median = match (record.median(), record.found_after.len() as u64) {
-            (None, _) => "–".to_owned(),
-            (Some(median), RANGES) => median.to_string(),
-            (Some(median), ranges) => format!("{median} ({ranges})"),
+        let (check, seeds) = match scores.bugs.get(id) {
+            Some(Score {
+                rule: Some(rule),
+                seeds,
+            }) => (rule.as_str(), seeds.to_string()),
+            Some(Score { rule: None, seeds }) => ("**not found**", format!("over {seeds}")),
+            None => ("not searched for", String::new()),
         };
         let _ = writeln!(
             page,
             "| [{id}](../../scenarios/museum/{id}/bug.toml) | {what} | {source} | {check} \
-             | {median} | {nodes} | {focus} |"
+             | {seeds} | {nodes} | {focus} |"
         );
     }
 
