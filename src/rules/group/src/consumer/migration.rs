@@ -142,9 +142,11 @@ impl Consumer {
     pub(crate) fn must_downgrade(&self, decision: &Decision<'_>, generation: i32) -> bool {
         // A classic group has one generation. A member in another epoch could not commit what it has
         // read, and the record has no place for the partitions that it is revoking. A member in epoch 0
-        // has read nothing.
+        // or without partitions has nothing to commit.
         let is_ready = |current: &Current| {
-            current.epoch == 0 || (current.epoch == generation && current.revoking.is_empty())
+            let is_current = current.epoch == generation && current.revoking.is_empty();
+            let is_idle = current.epoch < generation && current.owned().next().is_none();
+            is_current || is_idle || current.epoch == 0
         };
 
         let mut members = self.hard.members.values();

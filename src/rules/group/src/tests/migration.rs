@@ -206,6 +206,27 @@ fn a_downgrade_waits_for_a_member_in_an_older_epoch() {
 }
 
 #[test]
+fn a_downgrade_does_not_wait_for_a_member_without_partitions() {
+    let world = &mut world();
+    world.step(join("new")).unwrap();
+
+    let mut old = Client::default();
+    old.join(world);
+    old.join(world);
+    assert_eq!((old.epoch, old.sync(world, &[])), (3, Ok(vec![])));
+
+    // This member raises the epoch of the group, so the classic one is behind.
+    world.step(join("other")).unwrap();
+    world.step(full("other", -1, &[])).unwrap();
+    world.step(full("new", -1, &[])).unwrap();
+    assert_eq!(type_and_state(world), ("classic", "PreparingRebalance"));
+
+    assert_eq!(old.heartbeat(world), Err(ErrorCode::IllegalGeneration));
+    assert_eq!(old.join(world).leader, old.id);
+    assert_eq!(old.sync(world, &[0, 1, 2, 3]), Ok(vec![0, 1, 2, 3]));
+}
+
+#[test]
 fn the_timeout_of_the_last_new_member_causes_a_downgrade() {
     let world = &mut world();
     let mut old = classic_leader(world);
