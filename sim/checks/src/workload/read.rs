@@ -115,6 +115,8 @@ impl Reading {
             (named(tp), Offset::ZERO)
         });
 
+        let brokers = self.context.cluster.plan().nodes;
+        let mut fruitless_polls: u16 = 0;
         let mut reader = self.client.session_reader(starts.collect());
         while !self.context.progress.readers_end() {
             let asked = self.context.judge.tick();
@@ -150,7 +152,13 @@ impl Reading {
             }
 
             self.pause(own, worked).await;
-            if !has_advanced {
+
+            // Each poll asks one broker, and the next one may have much more to read.
+            fruitless_polls = match has_advanced {
+                true => 0,
+                false => fruitless_polls.saturating_add(1),
+            };
+            if fruitless_polls >= brokers {
                 self.idle().await;
             }
         }
