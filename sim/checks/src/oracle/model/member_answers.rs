@@ -6,9 +6,11 @@ use milena_wire::Str;
 
 use super::member_requests::{Asked, Step};
 
-/// What in `group` contradicts the refusal of `asked` with `code`, if anything does.
+/// What in `group` contradicts the refusal of `asked` with `code`, if anything does. `after` is the
+/// group after that decision.
 pub(super) fn against_refusal(
     group: &GroupView,
+    after: &GroupView,
     asked: &Asked,
     code: ErrorCode,
 ) -> Option<&'static str> {
@@ -35,6 +37,14 @@ pub(super) fn against_refusal(
             (asked.epoch < 0 && is_empty, "the group has no members")
         }
         (IllegalGeneration | FencedMemberEpoch | StaleMemberEpoch, _) => {
+            // A classic heartbeat can make the group a classic one first. A member without
+            // partitions loses nothing if that generation is not its epoch.
+            let is_converted = group.protocol != after.protocol && asked.epoch != after.generation;
+            let is_idle = sender.is_some_and(|member| member.partitions.is_empty());
+            if is_converted && is_idle {
+                return Option::None;
+            }
+
             let has_epoch = sender.is_some_and(|member| member.epoch == asked.epoch);
             (has_epoch && asked.epoch > 0, "it has this epoch")
         }

@@ -145,7 +145,7 @@ impl Group {
                 return Err(Problem::Zombie(problem));
             }
         } else if let Some(code) = code
-            && let Some(fact) = against_refusal(&self.view, asked, code)
+            && let Some(fact) = against_refusal(&self.view, &change.after, asked, code)
         {
             let problem = format!("{asked} gets {}, although {fact}", code.name());
             return Err(Problem::Innocent(problem));
