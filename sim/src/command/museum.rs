@@ -322,11 +322,12 @@ fn search_all(
     let mut good = true;
     for bug in bugs {
         good &= search_one(museum, build, bug, budget, &mut scores);
-    }
 
-    if museum.table {
-        scores.save(root)?;
-        write_page(root)?;
+        // All searches together can take hours, and may be interrupted.
+        if museum.table {
+            scores.save(root)?;
+            write_page(root)?;
+        }
     }
     Ok(good)
 }
@@ -343,10 +344,7 @@ fn search_one(
     let jobs = jobs(museum.jobs);
     let search = match build.search_for(bug, museum.from, budget, jobs) {
         Ok(search) => search,
-        Err(problem) => {
-            scores.bugs.remove(&bug.id);
-            return print_line(museum, bug, begun, Err(problem), json!({}));
-        }
+        Err(problem) => return print_line(museum, bug, begun, Err(problem), json!({})),
     };
     scores.add(&bug.id, &search);
 

@@ -30,6 +30,9 @@ pub(super) fn oracles(options: &Oracles) -> Result<bool, Problem> {
 
     let root = root();
     let bugs = museum::planted_bugs(&root, &[])?;
+    // The museum's page would take damaged scores for none.
+    museum::scores::Scores::load(&root)?;
+
     let mut good = true;
     for (file, page) in [
         (page::PAGE, page::page(&root)?),
