@@ -1,7 +1,7 @@
 //! The seeds whose focus is the metadata quorum and the controller: topics come and go all the time,
 //! voters change, and many faults strike right after a step of the quorum.
 
-use milena_world::{Salt, Stream};
+use milena_world::{Ratio, Salt, Stream};
 
 use super::cascades::add_cascades;
 use super::pick;
@@ -18,6 +18,8 @@ use crate::workload::operation::topic::recreate_topic::RecreateTopicArgs;
 const ADMINS: u16 = 2;
 /// How many times each node waits for each step of the quorum.
 const AIMED_ROUNDS: u64 = 2;
+/// How many seeds have a metadata log that rolls and loses its start several times.
+const SHORT_LOG: Ratio = Ratio::new(2, 3);
 
 pub(super) const SUBJECT: Subject = Subject {
     usual_nodes: 3,
@@ -43,6 +45,7 @@ fn draw(plan: &mut Plan) {
     add_reused_name(plan);
     add_cascades(plan);
     draw_timeouts(plan, random);
+    shorten_log(plan);
     if plan.nodes == 1 {
         return;
     }
@@ -99,6 +102,27 @@ fn draw_timeouts(plan: &mut Plan, random: &mut Stream) {
         for knobs in &mut plan.knobs {
             *knobs = std::mem::take(knobs).with(key, ms);
         }
+    }
+}
+
+/// A small seed writes too little to fill a segment, so the log rolls and expires by time.
+fn shorten_log(plan: &mut Plan) {
+    let random = &mut Stream::new(plan.seed, Salt::Config, "short metadata log");
+    if !random.chance(SHORT_LOG) {
+        return;
+    }
+
+    let snapshot_bytes = pick(random, &[200, 1_000]);
+    let segment_ms = plan.safety_ms / random.between(1, 2);
+    let retention_ms = pick(random, &[1, plan.safety_ms / 4]);
+    for knobs in &mut plan.knobs {
+        *knobs = std::mem::take(knobs)
+            .with(
+                "metadata.log.max.record.bytes.between.snapshots",
+                snapshot_bytes,
+            )
+            .with("metadata.log.segment.ms", segment_ms)
+            .with("metadata.max.retention.ms", retention_ms);
     }
 }
 

@@ -111,7 +111,7 @@ pub fn draw_nodes(seed: u64, nodes: u16) -> Plan {
 
 /// The plan of `seed` with this number of nodes and this focus, which must pass [`Focus::check`].
 pub fn draw_focused(seed: u64, nodes: u16, focus: Focus) -> Plan {
-    if let Some(plan) = sickness::draw_strain(seed, nodes, focus) {
+    if let Some(plan) = sickness::draw_quiet_cluster(seed, nodes, focus) {
         return plan;
     }
 

@@ -1,6 +1,6 @@
 //! Seeds whose only fault is a node that falls sick and stays so. Other faults are too short for
-//! the controller to sideline a broker. Further seeds put a quiet cluster under a strain,
-//! or compare an incident with and without sidelining.
+//! the controller to sideline a broker. Further seeds have a quiet cluster, which costs little. They
+//! put it under a strain, compare an incident with and without sidelining, or let a node fall sick.
 
 use milena_world::{Ratio, Salt, Stream};
 
@@ -14,8 +14,12 @@ use crate::workload::operation::strain::{self, Strain, StrainArgs};
 /// How many large seeds are such: without a focus, and of those about replication.
 pub(super) const OF_UNFOCUSED: Ratio = Ratio::new(1, 10);
 pub(super) const OF_REPLICATION: Ratio = Ratio::new(2, 3);
+/// How many of the other seeds about replication have a sick node in a quiet cluster.
+const QUIET_OF_REPLICATION: Ratio = Ratio::new(1, 4);
 /// By then the first election has ended.
 const EARLIEST_US: u64 = 4_000_000;
+/// With this pause, the producer of a quiet cluster is still writing when a node falls sick.
+const LASTING_PAUSE_US: u64 = 150_000;
 /// The time within which writes must go on assumes the defaults of these.
 const DEFAULT_KNOBS: [&str; 3] = [
     "broker.heartbeat.interval.ms",
@@ -26,10 +30,12 @@ const DEFAULT_KNOBS: [&str; 3] = [
 /// Replaces the faults of the plan if its seed is among this `share`.
 pub(super) fn add_sickness(plan: &mut Plan, share: Ratio) {
     let random = &mut Stream::new(plan.seed, Salt::Faults, "sickness");
-    if plan.nodes < 3 || !is_large(plan.seed) || !random.chance(share) {
-        return;
+    if plan.nodes >= 3 && is_large(plan.seed) && random.chance(share) {
+        make_one_node_sick(plan, random);
     }
+}
 
+fn make_one_node_sick(plan: &mut Plan, random: &mut Stream) {
     // A sole controller is no minority.
     let candidates = if plan.controllers < 3 {
         plan.nodes
@@ -53,8 +59,8 @@ pub(super) fn add_sickness(plan: &mut Plan, share: Ratio) {
     }
 }
 
-/// The plan of a seed with a strain or an incident. It has the default timeouts, which its checks assume.
-pub(super) fn draw_strain(seed: u64, nodes: u16, focus: Focus) -> Option<Plan> {
+/// The plan of a seed with a quiet cluster. It has the long timeouts that its checks assume.
+pub(super) fn draw_quiet_cluster(seed: u64, nodes: u16, focus: Focus) -> Option<Plan> {
     let (share, incident_share) = match focus {
         Focus::Unfocused if is_large(seed) => (Ratio::new(1, 12), Ratio::new(1, 12)),
         Focus::Replication => (Ratio::new(1, 6), Ratio::new(1, 8)),
@@ -62,8 +68,12 @@ pub(super) fn draw_strain(seed: u64, nodes: u16, focus: Focus) -> Option<Plan> {
     };
     let random = &mut Stream::new(seed, Salt::Faults, "strain");
     let incidents = &mut Stream::new(seed, Salt::Faults, "incident");
+    let sicknesses = &mut Stream::new(seed, Salt::Faults, "quiet sickness");
     let has_strain = random.chance(share);
-    if nodes < 3 || !(has_strain || incidents.chance(incident_share)) {
+    let has_incident = incidents.chance(incident_share);
+    let has_sickness =
+        focus == Focus::Replication && !is_large(seed) && sicknesses.chance(QUIET_OF_REPLICATION);
+    if nodes < 3 || !(has_strain || has_incident || has_sickness) {
         return None;
     }
 
@@ -79,12 +89,16 @@ pub(super) fn draw_strain(seed: u64, nodes: u16, focus: Focus) -> Option<Plan> {
     );
     let mut plan: Plan = text.parse().expect("the plan is valid");
 
-    let act = if has_strain {
+    if has_strain {
         let how = Strain::ALL[random.below(Strain::ALL.len() as u64) as usize];
-        Act::new(0, 0, strain::OPERATION.name, StrainArgs { how })
+        let act = Act::new(0, 0, strain::OPERATION.name, StrainArgs { how });
+        plan.acts.push(act);
+    } else if has_incident {
+        let act = Act::new(0, 0, incident::OPERATION.name, Incident::draw(incidents));
+        plan.acts.push(act);
     } else {
-        Act::new(0, 0, incident::OPERATION.name, Incident::draw(incidents))
-    };
-    plan.acts.push(act);
+        plan.producers[0].pause_us = LASTING_PAUSE_US;
+        make_one_node_sick(&mut plan, sicknesses);
+    }
     Some(plan)
 }

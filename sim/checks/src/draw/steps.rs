@@ -20,6 +20,8 @@ const OF_SUBJECT: Ratio = Ratio::new(1, 2);
 const OF_OTHERS: Ratio = Ratio::new(1, 4);
 /// How many seeds whose steps are about logs have several slow cleaners.
 const SLOW_CLEANERS: Ratio = Ratio::new(1, 2);
+/// How many seeds with one node give all clients one subject, so that more of their steps meet.
+const ONE_SUBJECT: Ratio = Ratio::new(1, 2);
 
 /// Whether the seed is small and has such clients. It then draws nothing that would exclude them.
 pub(super) fn is_small_with_steps(seed: u64) -> bool {
@@ -124,7 +126,7 @@ fn is_possible(plan: &Plan) -> bool {
     plan.nodes == 1 || plan.disks == 1
 }
 
-/// Half of the clients are `mostly` about this subject.
+/// At least half of the clients are `mostly` about this subject.
 fn add_clients(plan: &mut Plan, mostly: steps::Subject) {
     let random = &mut Stream::new(plan.seed, Salt::Workload, STEPS);
     let (scales_ms, fewest, most): (&[u64], _, _) = match (is_large(plan.seed), plan.nodes) {
@@ -133,6 +135,8 @@ fn add_clients(plan: &mut Plan, mostly: steps::Subject) {
         (false, _) => (&[600, 800], 2, 3),
     };
     let scale_ms = pick(random, scales_ms);
+    let has_one_subject = plan.nodes == 1
+        && Stream::new(plan.seed, Salt::Workload, "one subject").chance(ONE_SUBJECT);
 
     for number in 0..random.between(fewest, most) {
         let any = steps::Subject::ALL[random.below(4) as usize];
@@ -140,7 +144,11 @@ fn add_clients(plan: &mut Plan, mostly: steps::Subject) {
             salt: random.below(1_000_000),
             count: (plan.safety_ms * 16 / scale_ms) as u32,
             scale_ms: scale_ms as i32,
-            mostly: if number % 2 == 0 { mostly } else { any },
+            mostly: if has_one_subject || number % 2 == 0 {
+                mostly
+            } else {
+                any
+            },
         };
         let client = random.below(plan.clients.into()) as u16;
         // An operation at time 0 would not wait for the cluster of a small seed.
