@@ -105,6 +105,8 @@ pub(crate) enum FetchError {
     Rpc(#[from] RpcError),
     #[error("{0}")]
     NotConnected(#[from] NotConnected),
+    #[error("it answers on an open connection, but not to a new one")]
+    ConnectionIgnored,
     #[error("it rejected the fetch: {0}")]
     Refused(ErrorCode),
     #[error("it supports only version {0} of Fetch, which has no epoch of the last record")]

@@ -97,6 +97,8 @@ struct Fetcher {
     failures: u32,
     /// When the first of its attempts in a row to connect has failed.
     unconnected_since: Option<Instant>,
+    /// When the first of its answers in a row has arrived.
+    answered_since: Option<Instant>,
 }
 
 /// Starts a fetcher for partitions of `leader`.
@@ -121,6 +123,7 @@ pub(crate) fn start(context: &FetcherContext, leader: NodeId, is_in_sync: bool) 
         throttled_until: None,
         failures: 0,
         unconnected_since: None,
+        answered_since: None,
     };
 
     context
@@ -159,12 +162,23 @@ impl Fetcher {
         }
 
         let was_connected = self.client.is_some();
+        if !was_connected {
+            self.answered_since = None;
+        }
+
         // This is asked before the attempt: one that began during an outage can fail after its end.
         let working_fetcher = self.working_fetcher();
         let result = self.fetch().await;
         self.note_connection(&result);
 
-        if let (Err(FetchError::NotConnected(_)), Some(other)) = (&result, working_fetcher) {
+        let substitute = match result {
+            Err(FetchError::NotConnected(_)) => working_fetcher,
+            Err(FetchError::ConnectionIgnored) => {
+                self.context.working.answered_after(self.leader, now)
+            }
+            _ => None,
+        };
+        if let Some(other) = substitute {
             return self.pass_partitions_to(&other).await;
         }
 
@@ -208,7 +222,8 @@ impl Fetcher {
         };
         if result.is_ok() && self.client.is_some() {
             let own = &self.followed.inbox;
-            self.context.working.note_answer(self.leader, own, now);
+            let since = *self.answered_since.get_or_insert(now);
+            self.context.working.note_answer(self.leader, own, since);
         }
     }
 
@@ -391,8 +406,14 @@ impl Fetcher {
         let wait = self.syncing.wait_at_leader(config.fetch_wait_max, sent_at);
 
         let request = async {
-            let client =
-                connect(&self.context, self.leader, &self.traffic, &mut self.client).await?;
+            let working = &self.context.working;
+            let client = select! {
+                client = connect(&self.context, self.leader, &self.traffic, &mut self.client) => client?,
+                () = working.until_attempt_is_ignored(self.leader, sent_at), if self.is_in_sync => {
+                    return Err(FetchError::ConnectionIgnored);
+                }
+            };
+
             let follower = Follower {
                 registration: &self.context.registration,
                 config,
