@@ -124,7 +124,9 @@ pub(super) async fn must_serve(
         world.sleep(POLL_INTERVAL).await;
     }
 
-    if context.cluster.awaits_comparison(tp).await || keeps_lone_records(context, plan, tp) {
+    let needs_absent_node = context.cluster.awaits_comparison(tp).await
+        || context.cluster.has_only_moved_replicas(tp).await;
+    if needs_absent_node || keeps_lone_records(context, plan, tp) {
         return false;
     }
 

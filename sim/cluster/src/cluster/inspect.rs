@@ -94,6 +94,23 @@ impl Cluster {
         false
     }
 
+    /// Whether `tp` has no leader, and each replica that is not away has crashed and has had its
+    /// folder moved. Such a replica is no longer eligible, and on Kafka the crash alone is enough.
+    pub async fn has_only_moved_replicas(&self, tp: PlanPartition) -> bool {
+        let leaders = self.of_partition(tp, |partition| Vec::from_iter(partition.leader));
+        let has_no_leader = leaders.await.is_some_and(|leaders| leaders.is_empty());
+
+        let replicas = self.replica_nodes(tp).await.unwrap_or_default();
+        let mut present = self
+            .members()
+            .filter(|member| replicas.contains(&usize::from(member.index)) && !member.is_away());
+        has_no_leader
+            && present.all(|member| {
+                member.may_have_crashed()
+                    && member.member(|state| state.moved_folders.contains(&tp))
+            })
+    }
+
     /// Whether `tp` has no leader, and the controller could still elect a node that is away.
     pub async fn may_elect_absent_node(&self, tp: PlanPartition) -> bool {
         let Some(snapshot) = self.any_snapshot().await else {

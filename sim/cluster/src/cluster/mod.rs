@@ -158,6 +158,8 @@ struct NodeState {
     running: Option<RunningNode>,
     /// Why the node ended or failed to start, newest last.
     end_reasons: Vec<String>,
+    /// The logs whose folders an operator has moved to another disk.
+    moved_folders: Vec<PlanPartition>,
     /// The node stays down until it is called back.
     is_away: bool,
     /// The node stays down until it is started by hand.
@@ -356,6 +358,11 @@ impl Cluster {
     /// How often [`Cluster::did`] has counted an action.
     pub fn times_done(&self, what: &str) -> u64 {
         self.lock().done.get(what).copied().unwrap_or(0)
+    }
+
+    /// Notes that an operator has moved the folder of `tp` to another disk of this node.
+    pub(crate) fn note_moved_folder(&self, tp: PlanPartition) {
+        self.member(|member| member.moved_folders.push(tp));
     }
 
     /// Reports an observation of this node to the judge.

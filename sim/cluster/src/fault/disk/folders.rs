@@ -111,6 +111,7 @@ async fn move_folder(cluster: Cluster, args: Handling) {
     for checkpoint in checkpoints {
         move_line(checkpoint, &dir, &from, &to);
     }
+    cluster.note_moved_folder(tp);
     cluster.did(MOVED_NAME);
 }
 
