@@ -13,8 +13,10 @@ use milena_mirror_requests::control;
 use milena_mirror_rules::{Login, Options};
 use milena_recovery::{Choices, Warning};
 use milena_sim_cluster::cluster::Cluster;
+use milena_sim_cluster::observation::{Observation, OfConfig};
 use milena_sim_cluster::plan::Plan;
 use milena_sim_cluster::plan::drills::{RECOVER_QUORUM, START_BACKUP, START_MIRROR};
+use milena_sim_cluster::plan::topics::ALTERED;
 use milena_sim_cluster::plan::typed::{Arguments, arguments};
 use milena_world::{Salt, Stream};
 
@@ -128,6 +130,10 @@ impl Precautions {
             }
             let recovery = recover(context, &nodes, &Choices::default()).await;
             nodes.iter().for_each(Cluster::let_start);
+
+            if recovery.warnings.contains_key(&Warning::Setting) {
+                report_held_retention(&east.cluster);
+            }
 
             // A topic that was created just before the crash has no log yet.
             for name in recovery.warnings.get(&Warning::NoLog).into_iter().flatten() {
@@ -327,6 +333,19 @@ async fn until_topics_rest(cluster: &Cluster) {
             return;
         }
     }
+}
+
+/// Tells the judge that the recovery may have switched retention off. The folder of a deleted topic is
+/// reason enough, since it looks like one of a topic whose creation was lost.
+fn report_held_retention(cluster: &Cluster) {
+    let keys = ["retention.bytes", "retention.ms"].map(|key| (key.into(), Some("-1".into())));
+    cluster.observe(&Observation::Config {
+        topic: ALTERED.to_owned(),
+        what: OfConfig::Asked {
+            number: u64::MAX,
+            keys: keys.into(),
+        },
+    });
 }
 
 /// Elects a leader of the partition `name` uncleanly, as the plan of a recovery advises.

@@ -211,6 +211,9 @@ async fn compare(context: &RunContext, runtime: &Runtime, incident: Incident) ->
     let differ_by_election = incident.cuts_link()
         && controllers.is_some_and(|(one, other)| one != other)
         && acting.fenced() != waiting.fenced();
+
+    // A controller that takes no new connections fences the others, and sidelining has no part in that.
+    let has_only_fenced = acting.first_action.get().is_none() && acting.fenced().contains(&true);
     twins.iter().for_each(Twin::repair);
 
     let [of_acting, of_waiting] = writers;
@@ -239,7 +242,7 @@ async fn compare(context: &RunContext, runtime: &Runtime, incident: Incident) ->
 
         let lost = acting.count_lost(&one).await?;
         let may_lose = one.acks == Acks::Leader
-            && (incident.may_fence() || waiting.count_lost(&other).await? > 0);
+            && (incident.may_fence() || has_only_fenced || waiting.count_lost(&other).await? > 0);
         let message = format!("{lost} acknowledged records of {writer} have left their topic");
         context.judge.check(
             &LONE_RECORDS,
