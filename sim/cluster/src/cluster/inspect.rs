@@ -94,21 +94,31 @@ impl Cluster {
         false
     }
 
-    /// Whether `tp` has no leader, and each replica that is not away has crashed and has had its
-    /// folder moved. Such a replica is no longer eligible, and on Kafka the crash alone is enough.
+    /// Whether `tp` waits for its last leader, which is away, and each other replica has crashed and has
+    /// had its folder moved. Such a replica is no longer eligible, and on Kafka the crash alone is enough.
     pub async fn has_only_moved_replicas(&self, tp: PlanPartition) -> bool {
-        let leaders = self.of_partition(tp, |partition| Vec::from_iter(partition.leader));
-        let has_no_leader = leaders.await.is_some_and(|leaders| leaders.is_empty());
+        let Some(snapshot) = self.any_snapshot().await else {
+            return false;
+        };
+        let topic = snapshot.image.topic(&tp.topic_name());
+        let Some(partition) = topic.and_then(|topic| topic.partition(tp.index())) else {
+            return false;
+        };
 
-        let replicas = self.replica_nodes(tp).await.unwrap_or_default();
-        let mut present = self
-            .members()
-            .filter(|member| replicas.contains(&usize::from(member.index)) && !member.is_away());
-        has_no_leader
-            && present.all(|member| {
-                member.may_have_crashed()
-                    && member.member(|state| state.moved_folders.contains(&tp))
-            })
+        let is_awaited =
+            |node: &Cluster| node.is_away() && partition.last_leader() == Some(node.node_id());
+        let is_moved = |node: &Cluster| {
+            node.may_have_crashed()
+                && node.member(|state| state.moved_folders.contains(&tp))
+                && !partition.elr.contains(&node.node_id())
+        };
+
+        let mut replicas = Vec::from_iter(self.members());
+        replicas.retain(|node| partition.replicas.contains(&node.node_id()));
+        replicas.iter().any(is_awaited)
+            && replicas
+                .iter()
+                .all(|node| is_awaited(node) || is_moved(node))
     }
 
     /// Whether `tp` has no leader, and the controller could still elect a node that is away.

@@ -39,7 +39,9 @@ pub(super) fn against_refusal(
         (IllegalGeneration | FencedMemberEpoch | StaleMemberEpoch, _) => {
             // A classic heartbeat can make the group a classic one first. A member without
             // partitions loses nothing if that generation is not its epoch.
-            let is_converted = group.protocol != after.protocol && asked.epoch != after.generation;
+            let is_converted = group.protocol == Protocol::Consumer
+                && after.protocol == Protocol::Classic
+                && asked.epoch < after.generation;
             let is_idle = sender.is_some_and(|member| member.partitions.is_empty());
             if is_converted && is_idle {
                 return Option::None;
