@@ -162,7 +162,11 @@ impl Fetcher {
         }
 
         let was_connected = self.client.is_some();
-        if !was_connected {
+        if self
+            .client
+            .as_ref()
+            .is_none_or(|client| client.broken().is_some())
+        {
             self.answered_since = None;
         }
 

@@ -13,8 +13,8 @@ use milena_types::{Instant, NodeId};
 
 use crate::replication::followed_partitions::Inbox;
 
-/// How long a new connection may take while an open one works. That allows for one lost packet, and
-/// leaves time before the requests of producers expire.
+/// How long a new connection may take while an open one works. That leaves time before the requests
+/// of producers expire.
 const CONNECT_PATIENCE: Duration = Duration::from_millis(1_500);
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
