@@ -57,6 +57,17 @@ fn recording_changes_no_run_and_puts_causes_before_their_effects() {
 }
 
 #[test]
+fn recording_changes_no_run_with_a_backup() {
+    let text = "milena-plan form=2\nworld seed=1 safety_ms=3000\ntopic\nproducer records=10\n\
+                act at_us=100000 client=0 kind=start-backup interval_us=2000000\n";
+    let plan: Plan = text.parse().unwrap();
+
+    let plain = execute(plan.clone(), &How::default()).result;
+    let (watched, _) = recorded(plan);
+    assert_eq!(plain.hash, watched.result.hash);
+}
+
+#[test]
 fn an_acknowledgement_leads_back_to_the_send() {
     // without further operations, since new ones change what is drawn
     let mut plan = with_faults(42, Vec::new());

@@ -43,10 +43,10 @@ pub(super) async fn conduct(
     // Each broker is released, whatever the others answer.
     let release = BackupRequest::End(id);
     let released = join_all(brokers.iter().map(|node| ask(broker, *node, &release))).await;
-    tracing::debug!(
-        "commits were held for {} us",
-        broker.runtime.clock.now().since(began).as_micros()
-    );
+
+    // Reading the clock is an event of a simulated run, so it must not depend on the level of the log.
+    let held_for = broker.runtime.clock.now().since(began);
+    tracing::debug!("commits were held for {} us", held_for.as_micros());
 
     let ends = ends?;
     released
