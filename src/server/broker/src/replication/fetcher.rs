@@ -227,7 +227,9 @@ impl Fetcher {
         if result.is_ok() && self.client.is_some() {
             let own = &self.followed.inbox;
             let since = *self.answered_since.get_or_insert(now);
-            self.context.working.note_answer(self.leader, own, since);
+            self.context
+                .working
+                .note_answer(self.leader, own, since, now);
         }
     }
 

@@ -41,10 +41,16 @@ impl WorkingFetchers {
     }
 
     /// Notes that `leader` has answered `fetcher`, on a connection that has worked since `first_at`.
-    pub(crate) fn note_answer(&self, leader: NodeId, fetcher: &Inbox, first_at: Instant) {
+    pub(crate) fn note_answer(
+        &self,
+        leader: NodeId,
+        fetcher: &Inbox,
+        first_at: Instant,
+        at: Instant,
+    ) {
         let answer = Answer {
             fetcher: fetcher.clone(),
-            at: self.runtime.clock.now(),
+            at,
             first_at,
         };
         self.last_answers
@@ -63,7 +69,8 @@ impl WorkingFetchers {
             self.runtime.sleep(CHECK_INTERVAL).await;
             let is_ignored = self
                 .last_answers
-                .with_now(|answers| answers.get(&leader).is_some_and(shows_it));
+                .with(|answers| answers.get(&leader).is_some_and(shows_it))
+                .await;
             if is_ignored {
                 return;
             }
