@@ -97,7 +97,7 @@ struct Fetcher {
     failures: u32,
     /// When the first of its attempts in a row to connect has failed.
     unconnected_since: Option<Instant>,
-    /// When the first of its answers in a row has arrived.
+    /// When its connection got the first answer.
     answered_since: Option<Instant>,
 }
 
@@ -162,14 +162,6 @@ impl Fetcher {
         }
 
         let was_connected = self.client.is_some();
-        if self
-            .client
-            .as_ref()
-            .is_none_or(|client| client.broken().is_some())
-        {
-            self.answered_since = None;
-        }
-
         // This is asked before the attempt: one that began during an outage can fail after its end.
         let working_fetcher = self.working_fetcher();
         let result = self.fetch().await;
@@ -413,8 +405,15 @@ impl Fetcher {
 
         let request = async {
             let working = &self.context.working;
+            let connecting = connect(
+                &self.context,
+                self.leader,
+                &self.traffic,
+                &mut self.client,
+                &mut self.answered_since,
+            );
             let client = select! {
-                client = connect(&self.context, self.leader, &self.traffic, &mut self.client) => client?,
+                client = connecting => client?,
                 () = working.until_attempt_is_ignored(self.leader, sent_at), if self.is_in_sync => {
                     return Err(FetchError::ConnectionIgnored);
                 }
@@ -574,6 +573,7 @@ async fn connect(
     leader: NodeId,
     traffic: &Shared<Traffic>,
     kept: &mut Option<RpcClient>,
+    answered_since: &mut Option<Instant>,
 ) -> Result<RpcClient, FetchError> {
     if let Some(client) = kept.as_ref()
         && client.broken().is_none()
@@ -607,6 +607,7 @@ async fn connect(
         context.addresses.remember(broker, client.peer());
     }
     *kept = Some(client.clone());
+    *answered_since = None;
     Ok(client)
 }
 
