@@ -106,12 +106,13 @@ fn add_settings_of(subject: steps::Subject, plan: &mut Plan) {
 /// The clients delete a compacted topic and create it again. Only a slow cleaning lasts from one to
 /// the other, and only a second thread can clean the new topic meanwhile.
 fn add_slow_cleaners(plan: &mut Plan) {
-    if !Stream::new(plan.seed, Salt::Config, "slow cleaners").chance(SLOW_CLEANERS) {
+    let random = &mut Stream::new(plan.seed, Salt::Config, "slow cleaners");
+    if !random.chance(SLOW_CLEANERS) {
         return;
     }
 
     // Seeds about storage have chosen their threads, together with the memory for them.
-    let threads = Args::new().with("log.cleaner.threads", 2);
+    let threads = Args::new().with("log.cleaner.threads", pick(random, &[2, 4]));
     for knobs in &mut plan.knobs {
         add_missing(knobs, &threads);
         *knobs = std::mem::take(knobs)
