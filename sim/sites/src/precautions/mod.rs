@@ -131,7 +131,10 @@ impl Precautions {
             let recovery = recover(context, &nodes, &Choices::default()).await;
             nodes.iter().for_each(Cluster::let_start);
 
-            if recovery.warnings.contains_key(&Warning::Setting) {
+            let changed = recovery.warnings.get(&Warning::Setting);
+            let of_retention = format!("{ALTERED}: retention.");
+            let mut settings = changed.into_iter().flatten();
+            if settings.any(|setting| setting.starts_with(&of_retention)) {
                 report_held_retention(&east.cluster);
             }
 
@@ -335,7 +338,7 @@ async fn until_topics_rest(cluster: &Cluster) {
     }
 }
 
-/// Tells the judge that the recovery may have switched retention off. The folder of a deleted topic is
+/// Tells the judge that the recovery has switched retention off. The folder of a deleted topic is
 /// reason enough, since it looks like one of a topic whose creation was lost.
 fn report_held_retention(cluster: &Cluster) {
     let keys = ["retention.bytes", "retention.ms"].map(|key| (key.into(), Some("-1".into())));

@@ -213,7 +213,8 @@ async fn compare(context: &RunContext, runtime: &Runtime, incident: Incident) ->
         && acting.fenced() != waiting.fenced();
 
     // A controller that takes no new connections fences the others, and sidelining has no part in that.
-    let has_only_fenced = acting.first_action.get().is_none() && acting.fenced().contains(&true);
+    let has_acted = acting.first_action.get().is_some();
+    let fenced = acting.fenced();
     twins.iter().for_each(Twin::repair);
 
     let [of_acting, of_waiting] = writers;
@@ -241,8 +242,10 @@ async fn compare(context: &RunContext, runtime: &Runtime, incident: Incident) ->
         }
 
         let lost = acting.count_lost(&one).await?;
+        // Each partition begins on the broker whose place is its index.
+        let was_only_fenced = !has_acted && fenced[one.partition.get() as usize];
         let may_lose = one.acks == Acks::Leader
-            && (incident.may_fence() || has_only_fenced || waiting.count_lost(&other).await? > 0);
+            && (incident.may_fence() || was_only_fenced || waiting.count_lost(&other).await? > 0);
         let message = format!("{lost} acknowledged records of {writer} have left their topic");
         context.judge.check(
             &LONE_RECORDS,
