@@ -170,8 +170,8 @@ struct NodeState {
     is_sick: bool,
     /// The node has a new disk, which is formatted before the next start.
     has_new_disk: bool,
-    /// When it last got a new disk.
-    new_disk_at: Option<Duration>,
+    /// When a fault last took from it what made its records durable.
+    emptied_at: Option<Duration>,
     /// If it got an old copy of a disk: the partitions whose logs were confirmed since.
     confirmed_since_restore: Option<BTreeSet<PlanPartition>>,
     /// The log directory of each partition when the node was last seen.
@@ -542,9 +542,9 @@ impl Cluster {
     }
 
     /// Checks that the record of `payload` is at `offset` on the disks of at least
-    /// `min.insync.replicas` nodes. A disk that was replaced since the record was `sent` counts as
-    /// well, because the record may have been committed before. One that is in the store need not
-    /// be on any disk.
+    /// `min.insync.replicas` nodes. A disk that was replaced or has lost its journal's markers since
+    /// the record was `sent` counts as well, because the record may have been committed before. One
+    /// that is in the store need not be on any disk.
     pub fn is_on_enough_disks(
         &self,
         payload: Payload,
@@ -553,8 +553,8 @@ impl Cluster {
     ) -> Result<(), String> {
         let mut missing = Vec::new();
         for member in self.members() {
-            let new_disk_at = member.member(|state| state.new_disk_at);
-            let was_replaced = new_disk_at.is_some_and(|time| time >= sent);
+            let emptied_at = member.member(|state| state.emptied_at);
+            let was_emptied = emptied_at.is_some_and(|time| time >= sent);
             let durable = check_durable(
                 &member.disk_of(payload.tp),
                 &Vec::from_iter(member.disks()),
@@ -562,7 +562,7 @@ impl Cluster {
                 offset,
             );
             if let Err(problem) = durable
-                && !was_replaced
+                && !was_emptied
             {
                 missing.push(problem);
             }
@@ -827,8 +827,14 @@ impl Cluster {
         let now = self.world.now();
         self.member(|member| {
             member.has_new_disk = true;
-            member.new_disk_at = Some(now);
+            member.emptied_at = Some(now);
         });
+    }
+
+    /// Notes that a fault has taken the markers with which logs find their records in the journal.
+    pub(crate) fn note_lost_markers(&self) {
+        let now = self.world.now();
+        self.member(|member| member.emptied_at = Some(now));
     }
 
     /// The paths and contents of all files on the disk that the fault acts on.
@@ -854,7 +860,7 @@ impl Cluster {
 
         let now = self.world.now();
         self.member(|member| {
-            member.new_disk_at = Some(now);
+            member.emptied_at = Some(now);
             member.confirmed_since_restore = Some(BTreeSet::new());
         });
     }

@@ -1,5 +1,6 @@
-//! A failed `verify!` stops the owner of its state, and nothing else. The fault `broken-invariant`
-//! causes the failures. That all others go on is judged by `delay` and `starvation`.
+//! A failed `verify!` stops the owner of its state, and nothing else. The faults `broken-partition`,
+//! `broken-state` and `broken-metadata-log` cause the failures. That all others go on is judged by
+//! `delay` and `starvation`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -179,6 +179,11 @@ async fn strike(cluster: Cluster, args: Loss, reach: Reach) {
         }
     }
 
+    // An acknowledgement may still be on its way, and only the next start syncs its segment.
+    if args.file == SideFile::JournalMarker {
+        cluster.note_lost_markers();
+    }
+
     match reach {
         Reach::Derived => cluster.did("side-file"),
         Reach::Any => {
