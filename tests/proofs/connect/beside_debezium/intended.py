@@ -302,7 +302,7 @@ def table_changes(it: Difference) -> object:
 
 @mysql
 def statements_of_snapshots(it: Difference) -> object:
-    """In a snapshot, Debezium also writes `SET`, `USE`, `DROP`, and the `CREATE` of all that it does not read."""
+    """In a snapshot, Debezium also writes `SET`, `USE` and `DROP`, and `CREATE` for databases and for unread tables."""
     if not _statement(it) or not is_in_snapshot(it.record()):
         return False
     reads_all = not {"table.exclude.list", "snapshot.include.collection.list", "snapshot.mode"} & it.script.settings.keys()
@@ -311,7 +311,7 @@ def statements_of_snapshots(it: Difference) -> object:
 
 @mysql
 def rewritten_statements(it: Difference) -> object:
-    """Debezium rewrites `DROP TABLE`, splits `RENAME TABLE`, and names other tables in `source` for renames and indexes."""
+    """Debezium rewrites `DROP TABLE` and splits `RENAME TABLE`. For these and for a new index, `source.table` differs too."""
     if _statement(it).startswith("RENAME TABLE") and not it.our_record:
         return True
     return re.match("DROP TABLE|RENAME TABLE|CREATE INDEX|ALTER .* RENAME TO", _statement(it)) and it.at("/ddl$|/source/table$")
@@ -319,7 +319,7 @@ def rewritten_statements(it: Difference) -> object:
 
 @mysql
 def rows_of_statements(it: Difference) -> object:
-    """For a statement, Debezium repeats `source.row` and `source.query` of an earlier row."""
+    """In a schema change or a `TRUNCATE`, Debezium repeats `source.row` and `source.query` of an earlier row."""
     return (_statement(it) or payload(it.record()).get("op") == "t") and it.at("/source/(row|query)$") and not it.ours
 
 
@@ -381,7 +381,7 @@ def rounded_defaults(it: Difference) -> object:
 
 @mysql
 def columns_of_truncates(it: Difference) -> object:
-    """Debezium's schema for a `TRUNCATE`, which has no row, has the columns of that time instead of the present ones."""
+    """If it reads a `TRUNCATE` late, Debezium gives its schema the columns that the table had when it was truncated."""
     is_behind = it.script.rounds[it.record()["round"]].state is not State.READING
     return is_behind and payload(it.record()).get("op") == "t" and it.at("^/value/schema/fields/(before|after)/")
 
@@ -425,5 +425,5 @@ def character_sets(it: Difference) -> object:
 
 @mysql
 def times_of_transactions(it: Difference) -> object:
-    """Without GTIDs, Debezium gives the begin and end of a transaction the second of a neighbouring event."""
+    """Without GTIDs, Debezium takes `ts_ms` for the begin and end of a transaction from a neighbouring event."""
     return "status" in payload(it.record()) and it.at("/payload/ts_ms$") and abs(it.theirs - it.ours) < 60_000
