@@ -18,6 +18,8 @@ pub(crate) const VOTERS_CHANGE: &str = "quorum: the voter set changes";
 /// The mark of a follower that truncates its metadata log.
 pub(crate) const TRUNCATION: &str =
     "quorum: a follower truncated records that its leader does not have";
+/// The mark of a node that has written to its metadata log. The judge sees that, and announces it.
+pub const METADATA_WRITTEN: &str = "a node wrote to its metadata log";
 /// The mark of a log in which the cleaner has replaced segments.
 pub const SEGMENT_CLEANED: &str = "log: a cleaned segment was swapped in";
 

@@ -101,6 +101,8 @@ pub(super) fn draw_quiet_cluster(seed: u64, nodes: u16, focus: Focus) -> Option<
         let act = Act::new(0, 0, incident::OPERATION.name, Incident::draw(incidents));
         plan.acts.push(act);
     } else {
+        // A separate controller would be the only one, and could not fall sick.
+        plan.controllers = 0;
         plan.producers[0].pause_us = LASTING_PAUSE_US;
         make_one_node_sick(&mut plan, sicknesses);
     }

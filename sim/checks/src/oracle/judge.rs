@@ -30,6 +30,7 @@ use crate::excuses::{Circumstance, CurrentExcuses, Excuses, METADATA_LOG, log_in
 use crate::facts::note_observation;
 use crate::observation::{Observation, Observer, OfCompanion, OfMetadata, Reply, Rot, Stall};
 use crate::plan::{Damage, Plan};
+use crate::probes::METADATA_WRITTEN;
 
 /// Counts of observations.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -258,6 +259,9 @@ impl Judge {
                     written.follow(log, step);
                     if may_hold_copies {
                         written.allow_gaps(log, step);
+                    }
+                    if matches!(step, LogStep::Wrote) && log.dir() == METADATA_LOG {
+                        judge.world.announce_mark(METADATA_WRITTEN, node);
                     }
                 }
                 if let Some((leadership, step)) =

@@ -12,6 +12,7 @@ use crate::fault::impact::{Impact, RETRANSMISSION};
 use crate::fault::{Chance, Family, FaultSchedule, Kind, kind};
 use crate::plan::typed::{arguments, words};
 use crate::plan::{Args, DataLoss, Plan};
+use crate::probes::METADATA_WRITTEN;
 
 /// The kind.
 const NAME: &str = "strike";
@@ -70,6 +71,8 @@ words! {
         Proposal = "proposal",
         Growth = "growth",
         Activation = "activation",
+        /// The active controller then mostly has a record that no other voter has.
+        Decision = "decision",
     }
 }
 
@@ -89,6 +92,13 @@ fn draw(schedule: &mut FaultSchedule<'_>) {
 
     for number in 0..STRIKES {
         let is_noticed = schedule.random.below(3) > 0;
+        let role = schedule.pick(&[Role::Leader, Role::Leader, Role::Follower, Role::Controller]);
+        let any_step = schedule.pick(After::ALL);
+        let after = match role {
+            Role::Controller => schedule.pick(&[any_step, After::Decision]),
+            Role::Leader | Role::Follower => any_step,
+        };
+
         let strike = Strike {
             tenths: if is_noticed {
                 40
@@ -96,8 +106,8 @@ fn draw(schedule: &mut FaultSchedule<'_>) {
                 schedule.random.between(5, 10) as u32
             },
             delay_us: Duration::from_micros(schedule.span(100, 100_000)),
-            role: schedule.pick(&[Role::Leader, Role::Leader, Role::Follower, Role::Controller]),
-            after: schedule.pick(After::ALL),
+            role,
+            after,
             how: schedule.pick(How::ALL),
         };
 
@@ -119,6 +129,7 @@ async fn strike(cluster: Cluster, args: Strike) {
         After::Proposal => "a leader proposed to add a follower to the ISR",
         After::Growth => "an ISR grew",
         After::Activation => "a controller became active",
+        After::Decision => METADATA_WRITTEN,
     };
     select! {
         _ = world.next_mark(mark) => {}
