@@ -8,7 +8,7 @@ use std::sync::Arc;
 use milena_machine::{Now, React};
 use milena_probe::{Violation, always, audit, contain, reachable, sometimes};
 use milena_runtime::sync::{Mutex, Notify, oneshot};
-use milena_runtime::{Lane, Shared};
+use milena_runtime::{Lane, Shared, select};
 use milena_share::partition::{
     Acknowledgement, Action, DeadLetters, Event, SharePartition, StateWrite, WriteId,
 };
@@ -35,6 +35,8 @@ pub(crate) struct Delivery {
     pub(super) reader: Mutex<()>,
     /// Wakes the task of this delivery.
     pub(super) changed: Notify,
+    /// Ends the write of the state that is under way. There is at most one.
+    closed: Notify,
 }
 
 pub(super) enum Phase {
@@ -83,6 +85,7 @@ impl Delivery {
             phase: shares.runtime.shared(Phase::Loading),
             reader: Mutex::new(()),
             changed: Notify::new(),
+            closed: Notify::new(),
         })
     }
 
@@ -178,6 +181,7 @@ impl Delivery {
 
     /// Ends the delivery. The requests that wait get `error`.
     pub(super) fn close(self: &Arc<Self>, error: &ShareError) {
+        self.closed.notify_one();
         self.shares.remove(self);
 
         let before = self
@@ -323,7 +327,13 @@ impl Delivery {
             delivery_complete_count: write.delivery_complete_count,
             batches: write.batches,
         };
-        let written = self.shares.persister.write(self.key(), stored).await;
+
+        // The next delivery may have the same leader epoch. Then no coordinator would refuse a retry
+        // of this write, and it would change the state that the next delivery has already read.
+        let written = select! {
+            () = self.closed.notified() => return,
+            written = self.shares.persister.write(self.key(), stored) => written,
+        };
 
         if let Err(error) = &written {
             self.shares.counters.failed_state_writes.inc();
