@@ -1,4 +1,4 @@
-//! The names of the product's marks and `buggify!` sites that faults and oracles refer to.
+//! The names of the marks and `buggify!` sites that faults and oracles refer to.
 
 /// The site that is a fault. With a short session, lost heartbeats move coordinators faster than a
 /// group rebalances.

@@ -16,8 +16,8 @@ pub(super) const OF_UNFOCUSED: Ratio = Ratio::new(1, 10);
 pub(super) const OF_REPLICATION: Ratio = Ratio::new(2, 3);
 /// How many of the other seeds about replication have a sick node in a quiet cluster.
 const QUIET_OF_REPLICATION: Ratio = Ratio::new(1, 4);
-/// How many sick nodes are the first one, which mostly has the active controller if it is a voter.
-const OF_FIRST_NODE: Ratio = Ratio::new(1, 3);
+/// How often the sickness aims at the first voter, which mostly has the active controller.
+const AIMED_AT_VOTER: Ratio = Ratio::new(1, 3);
 /// By then the first election has ended.
 const EARLIEST_US: u64 = 4_000_000;
 /// With this pause, the producer of a quiet cluster is still writing when a node falls sick.
@@ -45,8 +45,10 @@ fn make_one_node_sick(plan: &mut Plan, random: &mut Stream) {
         plan.node_count()
     };
     let any_node = random.below(candidates.into()) as u16;
-    let is_first = Stream::new(plan.seed, Salt::Faults, "first node sick").chance(OF_FIRST_NODE);
-    let node = if is_first { 0 } else { any_node };
+    let first_voter = plan.voters().start;
+    let is_aimed = first_voter < candidates
+        && Stream::new(plan.seed, Salt::Faults, "first node sick").chance(AIMED_AT_VOTER);
+    let node = if is_aimed { first_voter } else { any_node };
     let at_us = random.between(EARLIEST_US, plan.safety_ms * 1_000);
     let fault = sickness::draw(at_us, random).on_node(node);
     let disk = random.below(plan.disks_of(fault.machine()).into()) as u16;

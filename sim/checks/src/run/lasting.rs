@@ -124,6 +124,15 @@ pub(super) async fn must_serve(
         world.sleep(POLL_INTERVAL).await;
     }
 
+    // A replica that was moved to another disk stays eligible until the controller has heard of that.
+    let away = context.cluster.away();
+    for (node, member) in (0..).zip(context.cluster.members()) {
+        while world.now() < deadline && !away.contains(&node) && member.misplaced().await.is_some()
+        {
+            world.sleep(POLL_INTERVAL).await;
+        }
+    }
+
     let needs_absent_node = context.cluster.awaits_comparison(tp).await
         || context.cluster.has_only_moved_replicas(tp).await;
     if needs_absent_node || keeps_lone_records(context, plan, tp) {

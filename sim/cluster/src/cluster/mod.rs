@@ -170,8 +170,10 @@ struct NodeState {
     is_sick: bool,
     /// The node has a new disk, which is formatted before the next start.
     has_new_disk: bool,
-    /// When a fault last took from it what made its records durable.
-    emptied_at: Option<Duration>,
+    /// When it last got a new disk.
+    new_disk_at: Option<Duration>,
+    /// When a fault last removed the journal's marker of each log, by the name of its folder.
+    markers_removed_at: BTreeMap<String, Duration>,
     /// If it got an old copy of a disk: the partitions whose logs were confirmed since.
     confirmed_since_restore: Option<BTreeSet<PlanPartition>>,
     /// The log directory of each partition when the node was last seen.
@@ -542,7 +544,7 @@ impl Cluster {
     }
 
     /// Checks that the record of `payload` is at `offset` on the disks of at least
-    /// `min.insync.replicas` nodes. A disk that was replaced or has lost its journal's markers since
+    /// `min.insync.replicas` nodes. A disk that was replaced or has lost the log's journal marker since
     /// the record was `sent` counts as well, because the record may have been committed before. One
     /// that is in the store need not be on any disk.
     pub fn is_on_enough_disks(
@@ -553,8 +555,11 @@ impl Cluster {
     ) -> Result<(), String> {
         let mut missing = Vec::new();
         for member in self.members() {
-            let emptied_at = member.member(|state| state.emptied_at);
-            let was_emptied = emptied_at.is_some_and(|time| time >= sent);
+            let destroyed_at = member.member(|state| {
+                let of_marker = state.markers_removed_at.get(&payload.tp.to_string());
+                state.new_disk_at.max(of_marker.copied())
+            });
+            let was_destroyed = destroyed_at.is_some_and(|time| time >= sent);
             let durable = check_durable(
                 &member.disk_of(payload.tp),
                 &Vec::from_iter(member.disks()),
@@ -562,7 +567,7 @@ impl Cluster {
                 offset,
             );
             if let Err(problem) = durable
-                && !was_emptied
+                && !was_destroyed
             {
                 missing.push(problem);
             }
@@ -827,14 +832,15 @@ impl Cluster {
         let now = self.world.now();
         self.member(|member| {
             member.has_new_disk = true;
-            member.emptied_at = Some(now);
+            member.new_disk_at = Some(now);
         });
     }
 
-    /// Notes that a fault has taken the markers with which logs find their records in the journal.
-    pub(crate) fn note_lost_markers(&self) {
+    /// Notes that a fault has removed the marker with which the log in `folder` finds its records in
+    /// the journal.
+    pub(crate) fn note_lost_marker(&self, folder: &str) {
         let now = self.world.now();
-        self.member(|member| member.emptied_at = Some(now));
+        self.member(|member| member.markers_removed_at.insert(folder.to_owned(), now));
     }
 
     /// The paths and contents of all files on the disk that the fault acts on.
@@ -860,7 +866,7 @@ impl Cluster {
 
         let now = self.world.now();
         self.member(|member| {
-            member.emptied_at = Some(now);
+            member.new_disk_at = Some(now);
             member.confirmed_since_restore = Some(BTreeSet::new());
         });
     }

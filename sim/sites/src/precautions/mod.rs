@@ -131,10 +131,11 @@ impl Precautions {
             let recovery = recover(context, &nodes, &Choices::default()).await;
             nodes.iter().for_each(Cluster::let_start);
 
+            // The plan lists each setting for the operator as `TOPIC: KEY=VALUE, was VALUE`.
             let changed = recovery.warnings.get(&Warning::Setting);
-            let of_retention = format!("{ALTERED}: retention.");
+            let retention_prefix = format!("{ALTERED}: retention.");
             let mut settings = changed.into_iter().flatten();
-            if settings.any(|setting| setting.starts_with(&of_retention)) {
+            if settings.any(|setting| setting.starts_with(&retention_prefix)) {
                 report_held_retention(&east.cluster);
             }
 

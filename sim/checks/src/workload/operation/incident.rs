@@ -48,6 +48,7 @@ const AFTERMATH: Duration = Duration::from_secs(15);
 /// The time for a cluster to start, and to be whole again.
 const TIMEOUT: Duration = Duration::from_secs(120);
 const WRITE_INTERVAL: Duration = Duration::from_millis(400);
+const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 const PACKET_BYTES: usize = 1_400;
 
 words! {
@@ -193,17 +194,18 @@ async fn compare(context: &RunContext, runtime: &Runtime, incident: Incident) ->
         .each_ref()
         .map(|twin| twin.start_writers(incident.acks_1, end + AFTERMATH));
 
+    let mut chance = Chance::default();
     let second_at = begin + Duration::from_millis(incident.gap_ms).min(INCIDENT_TIME);
     for (at, trouble, victim) in [
         (begin, incident.first, incident.first_on),
         (second_at, incident.second, incident.second_on),
     ] {
-        world.sleep_until(at).await;
+        chance.watch_until(&twins, at).await;
         for twin in &twins {
             twin.strike(trouble, victim);
         }
     }
-    world.sleep_until(end).await;
+    chance.watch_until(&twins, end).await;
 
     // A broker with a cut link is fenced only if the election has put the controller behind that link.
     let [acting, waiting] = &twins;
@@ -212,9 +214,7 @@ async fn compare(context: &RunContext, runtime: &Runtime, incident: Incident) ->
         && controllers.is_some_and(|(one, other)| one != other)
         && acting.fenced() != waiting.fenced();
 
-    // A controller that takes no new connections fences the others, and sidelining has no part in that.
     let has_acted = acting.first_action.get().is_some();
-    let fenced = acting.fenced();
     twins.iter().for_each(Twin::repair);
 
     let [of_acting, of_waiting] = writers;
@@ -235,15 +235,15 @@ async fn compare(context: &RunContext, runtime: &Runtime, incident: Incident) ->
              {usual_outage:.1?} if nothing is sidelined"
         );
         world.note("incident", &message);
-        if !differ_by_election {
+        if !differ_by_election && !chance.with_other_leaders.contains(&one.partition) {
             context
                 .judge
                 .check(&EARLY_ACTION, (!has_grown).then_some(()).ok_or(message));
         }
 
         let lost = acting.count_lost(&one).await?;
-        // Each partition begins on the broker whose place is its index.
-        let was_only_fenced = !has_acted && fenced[one.partition.get() as usize];
+        // A controller that takes no new connections fences the others, without any sidelining.
+        let was_only_fenced = !has_acted && chance.with_fenced_leader.contains(&one.partition);
         let may_lose = one.acks == Acks::Leader
             && (incident.may_fence() || was_only_fenced || waiting.count_lost(&other).await? > 0);
         let message = format!("{lost} acknowledged records of {writer} have left their topic");
@@ -253,6 +253,36 @@ async fn compare(context: &RunContext, runtime: &Runtime, incident: Incident) ->
         );
     }
     Ok(())
+}
+
+/// What has happened before the first action, and so cannot be its effect.
+#[derive(Default)]
+struct Chance {
+    /// The partitions that had another leader in each cluster at the last look.
+    with_other_leaders: BTreeSet<PartitionIndex>,
+    /// The partitions whose first leader was ever fenced in the cluster that sidelines.
+    with_fenced_leader: BTreeSet<PartitionIndex>,
+}
+
+impl Chance {
+    async fn watch_until(&mut self, [acting, waiting]: &[Twin; 2], end: Duration) {
+        let world = &acting.cluster.world;
+        while world.now() < end && acting.first_action.get().is_none() {
+            let differs = |index: &PartitionIndex| acting.leader(*index) != waiting.leader(*index);
+            self.with_other_leaders = partitions().filter(differs).collect();
+
+            // Each partition begins on the broker whose place is its index.
+            for (index, is_fenced) in partitions().zip(acting.fenced()) {
+                if is_fenced {
+                    self.with_fenced_leader.insert(index);
+                }
+            }
+            world
+                .sleep_until(end.min(world.now() + LOOK_INTERVAL))
+                .await;
+        }
+        world.sleep_until(end).await;
+    }
 }
 
 impl Twin {
@@ -326,6 +356,13 @@ impl Twin {
     fn controller(&self) -> Option<usize> {
         let is_active = |broker: &Cluster| broker.voters().is_some_and(|(_, leads)| leads);
         self.brokers.iter().position(is_active)
+    }
+
+    /// The place of the broker that leads the partition `index`.
+    fn leader(&self, index: PartitionIndex) -> Option<usize> {
+        let leader = self.cluster.metadata().partition(TOPIC, index)?.leader?;
+        let is_leader = |broker: &Cluster| broker.node_id() == leader;
+        self.brokers.iter().position(is_leader)
     }
 
     /// For each broker, whether the controller has fenced it.

@@ -175,13 +175,13 @@ async fn strike(cluster: Cluster, args: Loss, reach: Reach) {
             Some(bytes) if !may_be_full => disk.write_durable(path, &bytes),
             _ => {
                 disk.remove_durable(path);
+
+                // An acknowledgement may be on its way, and only the next start syncs its record.
+                if args.file == SideFile::JournalMarker {
+                    cluster.note_lost_marker(parent(path));
+                }
             }
         }
-    }
-
-    // An acknowledgement may still be on its way, and only the next start syncs its segment.
-    if args.file == SideFile::JournalMarker {
-        cluster.note_lost_markers();
     }
 
     match reach {

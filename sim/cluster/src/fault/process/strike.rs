@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use milena_runtime::select;
+use milena_world::Node;
 
 use super::quorum_timing::cut_off_until;
 use crate::cluster::Cluster;
@@ -131,10 +132,17 @@ async fn strike(cluster: Cluster, args: Strike) {
         After::Activation => "a controller became active",
         After::Decision => METADATA_WRITTEN,
     };
-    select! {
-        _ = world.next_mark(mark) => {}
-        () = world.sleep(session) => {}
-    }
+    let step = async {
+        // Followers write the metadata log too, but only what their leader already has.
+        let mut writer = world.next_mark(mark).await;
+        while args.after == After::Decision && !is_active_controller(&cluster, &writer) {
+            writer = world.next_mark(mark).await;
+        }
+    };
+    let is_at_step = select! {
+        () = step => true,
+        () = world.sleep(session) => false,
+    };
     if cluster.is_healed() || !cluster.is_up() || !has_role(&cluster, args.role) {
         return;
     }
@@ -145,6 +153,9 @@ async fn strike(cluster: Cluster, args: Strike) {
         format_args!("{NAME} hits {name}, the {}", args.role),
     );
     cluster.did(NAME);
+    if is_at_step && args.after == After::Decision {
+        cluster.did("strike: after a decision");
+    }
 
     let longest = session * args.tenths / 10;
     let reaction = async {
@@ -200,6 +211,11 @@ fn has_lost_role(cluster: &Cluster, role: Role) -> bool {
         .nodes()
         .filter(|one| one.node_id() != cluster.node_id());
     others.any(|other| leads_quorum(&other))
+}
+
+fn is_active_controller(cluster: &Cluster, machine: &Node) -> bool {
+    let mut nodes = cluster.nodes();
+    nodes.any(|one| one.node.index() == machine.index() && leads_quorum(&one))
 }
 
 fn leads_quorum(node: &Cluster) -> bool {
