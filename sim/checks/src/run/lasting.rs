@@ -134,7 +134,7 @@ pub(super) async fn must_serve(
     }
 
     let needs_absent_node = context.cluster.awaits_comparison(tp).await
-        || context.cluster.has_only_moved_replicas(tp).await;
+        || context.cluster.lacks_moved_replica(tp).await;
     if needs_absent_node || keeps_lone_records(context, plan, tp) {
         return false;
     }

@@ -94,31 +94,25 @@ impl Cluster {
         false
     }
 
-    /// Whether `tp` waits for its last leader, which is away, and each other replica has crashed and has
-    /// had its folder moved. Such a replica is no longer eligible, and on Kafka the crash alone is enough.
-    pub async fn has_only_moved_replicas(&self, tp: PlanPartition) -> bool {
-        let Some(snapshot) = self.any_snapshot().await else {
-            return false;
-        };
-        let topic = snapshot.image.topic(&tp.topic_name());
-        let Some(partition) = topic.and_then(|topic| topic.partition(tp.index())) else {
+    /// Whether no replica of `tp` is eligible on the nodes that are not away, and one of them has
+    /// crashed and had its folder moved. That ends its eligibility, and on Kafka the crash alone does.
+    pub async fn lacks_moved_replica(&self, tp: PlanPartition) -> bool {
+        let Some(eligible) = self.eligible(tp).await else {
             return false;
         };
 
-        let is_awaited =
-            |node: &Cluster| node.is_away() && partition.last_leader() == Some(node.node_id());
-        let is_moved = |node: &Cluster| {
-            node.may_have_crashed()
-                && node.member(|state| state.moved_folders.contains(&tp))
-                && !partition.elr.contains(&node.node_id())
-        };
-
-        let mut replicas = Vec::from_iter(self.members());
-        replicas.retain(|node| partition.replicas.contains(&node.node_id()));
-        replicas.iter().any(is_awaited)
-            && replicas
-                .iter()
-                .all(|node| is_awaited(node) || is_moved(node))
+        let mut has_moved = false;
+        for (node, member) in self.members().enumerate() {
+            if member.is_away() {
+                continue;
+            }
+            if eligible.contains(&node) {
+                return false;
+            }
+            has_moved |= member.may_have_crashed()
+                && member.member(|state| state.moved_folders.contains(&tp));
+        }
+        has_moved
     }
 
     /// Whether `tp` has no leader, and the controller could still elect a node that is away.
