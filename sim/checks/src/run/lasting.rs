@@ -124,15 +124,7 @@ pub(super) async fn must_serve(
         world.sleep(POLL_INTERVAL).await;
     }
 
-    // A replica that was moved to another disk stays eligible until the controller has heard of that.
-    let away = context.cluster.away();
-    for (node, member) in (0..).zip(context.cluster.members()) {
-        while world.now() < deadline && !away.contains(&node) && member.misplaced().await.is_some()
-        {
-            world.sleep(POLL_INTERVAL).await;
-        }
-    }
-
+    until_moves_are_known(context, plan).await;
     let needs_absent_node = context.cluster.awaits_comparison(tp).await
         || context.cluster.lacks_moved_replica(tp).await;
     if needs_absent_node || keeps_lone_records(context, plan, tp) {
@@ -152,6 +144,22 @@ pub(super) async fn must_serve(
         let min_isr = usize::from(plan.min_insync_replicas()).min(replica_nodes.len());
         must_take_records(core, &replica_nodes, min_isr)
     })
+}
+
+/// A replica that was moved to another disk stays eligible until the controller has heard of that.
+async fn until_moves_are_known(context: &RunContext, plan: &Plan) {
+    let cluster = &context.cluster;
+    let deadline = cluster.world.now() + plan.session();
+    let away = cluster.away();
+    let present = (0..)
+        .zip(cluster.members())
+        .filter(|(node, _)| !away.contains(node));
+
+    for (_, member) in present {
+        while cluster.world.now() < deadline && member.misplaced().await.is_some() {
+            cluster.world.sleep(POLL_INTERVAL).await;
+        }
+    }
 }
 
 /// Whether the leader of `tp` reaches no follower, and its log has an uncommitted record whose producer

@@ -94,25 +94,30 @@ impl Cluster {
         false
     }
 
-    /// Whether no replica of `tp` is eligible on the nodes that are not away, and one of them has
-    /// crashed and had its folder moved. That ends its eligibility, and on Kafka the crash alone does.
+    /// Whether `tp` waits for a node that is away, and another replica has crashed and had its folder
+    /// moved. That ends its eligibility, and on Kafka the crash alone does.
     pub async fn lacks_moved_replica(&self, tp: PlanPartition) -> bool {
         let Some(eligible) = self.eligible(tp).await else {
             return false;
         };
 
-        let mut has_moved = false;
-        for (node, member) in self.members().enumerate() {
-            if member.is_away() {
-                continue;
-            }
-            if eligible.contains(&node) {
-                return false;
-            }
-            has_moved |= member.may_have_crashed()
-                && member.member(|state| state.moved_folders.contains(&tp));
-        }
-        has_moved
+        // Without an eligible replica, the controller elects the last leader.
+        let awaited = if eligible.is_empty() {
+            let last_leader = |partition: &Partition| Vec::from_iter(partition.last_leader());
+            self.of_partition(tp, last_leader).await.unwrap_or_default()
+        } else {
+            eligible
+        };
+
+        let members = Vec::from_iter(self.members());
+        let was_moved = |member: &Cluster| {
+            !member.is_away()
+                && member.may_have_crashed()
+                && member.member(|state| state.moved_folders.contains(&tp))
+        };
+        !awaited.is_empty()
+            && awaited.iter().all(|node| members[*node].is_away())
+            && members.iter().any(was_moved)
     }
 
     /// Whether `tp` has no leader, and the controller could still elect a node that is away.

@@ -194,18 +194,18 @@ async fn compare(context: &RunContext, runtime: &Runtime, incident: Incident) ->
         .each_ref()
         .map(|twin| twin.start_writers(incident.acks_1, end + AFTERMATH));
 
-    let mut chance = Chance::default();
+    let mut before = BeforeFirstAction::default();
     let second_at = begin + Duration::from_millis(incident.gap_ms).min(INCIDENT_TIME);
     for (at, trouble, victim) in [
         (begin, incident.first, incident.first_on),
         (second_at, incident.second, incident.second_on),
     ] {
-        chance.watch_until(&twins, at).await;
+        before.watch_until(&twins, at).await;
         for twin in &twins {
             twin.strike(trouble, victim);
         }
     }
-    chance.watch_until(&twins, end).await;
+    before.watch_until(&twins, end).await;
 
     // A broker with a cut link is fenced only if the election has put the controller behind that link.
     let [acting, waiting] = &twins;
@@ -235,7 +235,7 @@ async fn compare(context: &RunContext, runtime: &Runtime, incident: Incident) ->
              {usual_outage:.1?} if nothing is sidelined"
         );
         world.note("incident", &message);
-        if !differ_by_election && !chance.with_other_leaders.contains(&one.partition) {
+        if !differ_by_election && !before.with_other_leaders.contains(&one.partition) {
             context
                 .judge
                 .check(&EARLY_ACTION, (!has_grown).then_some(()).ok_or(message));
@@ -243,7 +243,7 @@ async fn compare(context: &RunContext, runtime: &Runtime, incident: Incident) ->
 
         let lost = acting.count_lost(&one).await?;
         // A controller that takes no new connections fences the others, without any sidelining.
-        let was_only_fenced = !has_acted && chance.with_fenced_leader.contains(&one.partition);
+        let was_only_fenced = !has_acted && before.with_fenced_leader.contains(&one.partition);
         let may_lose = one.acks == Acks::Leader
             && (incident.may_fence() || was_only_fenced || waiting.count_lost(&other).await? > 0);
         let message = format!("{lost} acknowledged records of {writer} have left their topic");
@@ -257,14 +257,14 @@ async fn compare(context: &RunContext, runtime: &Runtime, incident: Incident) ->
 
 /// What has happened before the first action, and so cannot be its effect.
 #[derive(Default)]
-struct Chance {
-    /// The partitions that had another leader in each cluster at the last look.
+struct BeforeFirstAction {
+    /// The partitions that had different leaders in the two clusters at the last look.
     with_other_leaders: BTreeSet<PartitionIndex>,
     /// The partitions whose first leader was ever fenced in the cluster that sidelines.
     with_fenced_leader: BTreeSet<PartitionIndex>,
 }
 
-impl Chance {
+impl BeforeFirstAction {
     async fn watch_until(&mut self, [acting, waiting]: &[Twin; 2], end: Duration) {
         let world = &acting.cluster.world;
         while world.now() < end && acting.first_action.get().is_none() {

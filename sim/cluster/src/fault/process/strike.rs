@@ -153,7 +153,7 @@ async fn strike(cluster: Cluster, args: Strike) {
         format_args!("{NAME} hits {name}, the {}", args.role),
     );
     cluster.did(NAME);
-    if is_at_step && args.after == After::Decision {
+    if is_at_step && args.after == After::Decision && args.role == Role::Controller {
         cluster.did("strike: after a decision");
     }
 

@@ -35,8 +35,8 @@ pub(crate) struct Delivery {
     pub(super) reader: Mutex<()>,
     /// Wakes the task of this delivery.
     pub(super) changed: Notify,
-    /// Ends the write of the state that is under way. There is at most one.
-    closed: Notify,
+    /// Ends the write of a core that has broken an invariant. A core has at most one write under way.
+    core_dropped: Notify,
 }
 
 pub(super) enum Phase {
@@ -85,7 +85,7 @@ impl Delivery {
             phase: shares.runtime.shared(Phase::Loading),
             reader: Mutex::new(()),
             changed: Notify::new(),
-            closed: Notify::new(),
+            core_dropped: Notify::new(),
         })
     }
 
@@ -181,7 +181,6 @@ impl Delivery {
 
     /// Ends the delivery. The requests that wait get `error`.
     pub(super) fn close(self: &Arc<Self>, error: &ShareError) {
-        self.closed.notify_one();
         self.shares.remove(self);
 
         let before = self
@@ -228,6 +227,9 @@ impl Delivery {
                 // task of the delivery closes it.
                 let error = self.violated(&violation);
                 *phase = Phase::Closed(error.clone());
+
+                // This leaves a permit, which also stops a write whose task has not run yet.
+                self.core_dropped.notify_one();
                 self.changed.notify_one();
                 return Err(error);
             }
@@ -328,10 +330,10 @@ impl Delivery {
             batches: write.batches,
         };
 
-        // The next delivery may have the same leader epoch. Then no coordinator would refuse a retry
-        // of this write, and it would change the state that the next delivery has already read.
+        // After a broken invariant, the next delivery has the same leader epoch. No coordinator would
+        // refuse a retry of this write, which would change the state that the next one has read.
         let written = select! {
-            () = self.closed.notified() => return,
+            () = self.core_dropped.notified() => return,
             written = self.shares.persister.write(self.key(), stored) => written,
         };
 
