@@ -98,8 +98,16 @@ pub(super) async fn classic(provoker: &Provoker) -> Option<()> {
         ("an invented member", invented, UnknownMemberId),
     ] {
         let request = sender.classic_heartbeat();
-        let response = group.connection.call(&request).await.ok()?;
-        group.expect(fault, response.error_code, due)?;
+        let mut code = group.connection.call(&request).await.ok()?.error_code;
+
+        // As in Kafka, a coordinator that is loading accepts every heartbeat, but no SyncGroup.
+        if code == 0 {
+            if group.connection.call_at(3, &sync).await.ok()?.error_code != 0 {
+                return None;
+            }
+            code = group.connection.call(&request).await.ok()?.error_code;
+        }
+        group.expect(fault, code, due)?;
     }
 
     // This client never comes back with its id.
