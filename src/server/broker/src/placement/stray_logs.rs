@@ -116,7 +116,7 @@ impl StrayLogs {
             }
 
             existing.insert(dir.clone());
-            let is_earlier_replica = found == RootEntry::Deleted
+            let is_earlier_replica = matches!(found, RootEntry::Deleted | RootEntry::Stray)
                 && self
                     .is_earlier_replica(image, log_directory, &dir, anywhere)
                     .await;
@@ -169,8 +169,9 @@ impl StrayLogs {
         forget_missing(log_directory, &existing, &removed).await
     }
 
-    /// Whether the deleted folder `dir` is of a partition that has left this node and come back, and whose
-    /// log is in no directory now. The replica had a later log, so this folder does not explain its absence.
+    /// Whether the folder `dir`, which was deleted or set aside, is of a partition that is on this node
+    /// again, and whose log is in no directory now. The replica may have had a later log, so this folder
+    /// does not explain its absence.
     async fn is_earlier_replica(
         &self,
         image: &Image,
