@@ -116,10 +116,9 @@ impl StrayLogs {
             }
 
             existing.insert(dir.clone());
-            let is_earlier_replica = matches!(found, RootEntry::Deleted | RootEntry::Stray)
-                && self
-                    .is_earlier_replica(image, log_directory, &dir, anywhere)
-                    .await;
+            let is_earlier_replica = self
+                .is_earlier_replica(image, log_directory, (&dir, found), anywhere)
+                .await;
             if names::is_rescue_dir(&dir) {
                 // The log went on beside it, so it does not explain a missing one.
                 log_directory.note_rescue(dir.clone());
@@ -169,25 +168,32 @@ impl StrayLogs {
         forget_missing(log_directory, &existing, &removed).await
     }
 
-    /// Whether the folder `dir`, which was deleted or set aside, is of a partition that is on this node
-    /// again, and whose log is in no directory now. The replica may have had a later log, so this folder
-    /// does not explain its absence.
+    /// Whether the folder `dir` was deleted or set aside, and a later log of its name may have been here
+    /// since, which is in no directory now. Then this folder does not explain its absence.
     async fn is_earlier_replica(
         &self,
         image: &Image,
         log_directory: &LogDirectory,
-        dir: &str,
+        (dir, found): (&str, RootEntry),
         anywhere: &BTreeSet<String>,
     ) -> bool {
-        let name = removed_log(dir, RootEntry::Deleted).filter(|name| !anywhere.contains(name));
-        let Some((topic, _)) = name.and_then(|name| replica_named(image, self.node_id, &name))
-        else {
+        let Some(name) = removed_log(dir, found).filter(|name| !anywhere.contains(name)) else {
+            return false;
+        };
+        let Some((topic, _)) = replica_named(image, self.node_id, &name) else {
             return false;
         };
 
-        // Its files may be removed already. Then it may as well be of an earlier topic.
-        let id = partition_metadata::read(log_directory.disk(), dir).await;
-        id.is_ok_and(|id| id == Some(topic.id))
+        match partition_metadata::read(log_directory.disk(), dir).await {
+            // The partition has left this node and come back.
+            Ok(Some(id)) if id == topic.id => true,
+            // Unlike a deleted folder, it stays until an operator removes it.
+            Ok(Some(id)) if found == RootEntry::Stray => {
+                !self.is_presumed_deleted(image, &name, id)
+            }
+            // The files of a deleted folder may be removed already. It may be of an earlier topic.
+            _ => found == RootEntry::Stray,
+        }
     }
 
     /// The name that the log in `dir` was served under, if it or its topic was deleted.
