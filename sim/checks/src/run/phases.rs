@@ -51,6 +51,8 @@ use crate::workload::{
 const COMPACTION_TIME: Duration = Duration::from_secs(1);
 /// An operator acts on what nodes have not repaired by themselves after this time.
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(45);
+/// Time for the followers of a new leader to fetch from it.
+const FIRST_FETCH_TIME: Duration = Duration::from_secs(1);
 /// A leader of the quorum that was removed looks for its successor after at most this time. Its
 /// broker may be fenced meanwhile.
 const RESIGNED: Duration = Duration::from_secs(2);
@@ -571,6 +573,7 @@ async fn replace_corrupted_leaders(context: &RunContext, plan: &Plan) -> Result<
         .chain(plan.group_partitions())
         .chain(plan.transaction_partitions());
     for tp in partitions {
+        until_followers_have_tried(context, tp).await;
         for (node, member) in (0..).zip(context.cluster.members()) {
             let since = context.cluster.world.now();
             while member.blocks_isr(tp).await {
@@ -584,6 +587,25 @@ async fn replace_corrupted_leaders(context: &RunContext, plan: &Plan) -> Result<
     }
 
     Ok(())
+}
+
+/// A corrupted log may still wait for its election. Only its followers' fetches then show whether it
+/// keeps them out of the ISR.
+async fn until_followers_have_tried(context: &RunContext, tp: PlanPartition) {
+    let cluster = &context.cluster;
+    let lacks_leader = || {
+        let partition = cluster.metadata().partition(&tp.topic_name(), tp.index());
+        partition.is_some_and(|partition| partition.leader.is_none())
+    };
+    if !lacks_leader() || !cluster.excuses.now().is_repairing(Some(&tp.to_string())) {
+        return;
+    }
+
+    let deadline = cluster.world.now() + context.failover();
+    while lacks_leader() && cluster.world.now() < deadline {
+        cluster.world.sleep(POLL_INTERVAL).await;
+    }
+    cluster.world.sleep(FIRST_FETCH_TIME).await;
 }
 
 /// Stops `member`, which is node number `node`, until another node leads `tp`.
