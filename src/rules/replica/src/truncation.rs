@@ -78,6 +78,10 @@ pub struct FollowerLog {
     pub high_watermark: Offset,
     /// The epoch of the last record.
     pub last_epoch: Option<LeaderEpoch>,
+    /// Whether its broker's metadata has it in the ISR or the ELR.
+    pub is_eligible: bool,
+    /// Whether its producer state has an open transaction.
+    pub has_open_transaction: bool,
 }
 
 /// Whether a follower's log may differ from the leader's, although the epochs show no difference.
@@ -89,6 +93,10 @@ pub struct FollowerLog {
 ///
 /// The log is known to be right if its last record came from this leader, or if it is committed
 /// exactly up to its end. A higher high watermark means an unclean election, and proves nothing.
+///
+/// A follower in the ISR or ELR has all committed records, and a leader deletes no others. It keeps
+/// its producers, because their sequences protect the order of retries. If its metadata is old, it may
+/// keep wrong sequences, as Kafka's would. It does not take that risk with an open transaction.
 pub fn may_hide_divergence(
     log: FollowerLog,
     leader_epoch: LeaderEpoch,
@@ -96,7 +104,8 @@ pub fn may_hide_divergence(
 ) -> bool {
     let has_only_deleted_records = log.start < log.end && log.end == leader_start;
     let is_confirmed = log.last_epoch == Some(leader_epoch) || log.high_watermark == log.end;
-    has_only_deleted_records && !is_confirmed
+    let is_trusted = log.is_eligible && !log.has_open_transaction;
+    has_only_deleted_records && !is_confirmed && !is_trusted
 }
 
 /// What a follower does when its fetch offset is out of the leader's range.
@@ -210,6 +219,8 @@ mod tests {
                 end: Offset(10),
                 high_watermark: Offset(high_watermark),
                 last_epoch: Some(LeaderEpoch(3)),
+                is_eligible: false,
+                has_open_transaction: false,
             };
             may_hide_divergence(log, LeaderEpoch(leader_epoch), Offset(leader_start))
         };
@@ -222,6 +233,24 @@ mod tests {
             !is_in_doubt(8, 4, 9),
             "the leader has checked the last record"
         );
+    }
+
+    #[test]
+    fn an_eligible_log_is_in_doubt_only_with_an_open_transaction() {
+        let is_in_doubt = |has_open_transaction| {
+            let log = FollowerLog {
+                start: Offset(0),
+                end: Offset(10),
+                high_watermark: Offset(8),
+                last_epoch: Some(LeaderEpoch(3)),
+                is_eligible: true,
+                has_open_transaction,
+            };
+            may_hide_divergence(log, LeaderEpoch(4), Offset(10))
+        };
+
+        assert!(!is_in_doubt(false));
+        assert!(is_in_doubt(true));
     }
 
     #[test]
