@@ -116,18 +116,18 @@ impl StrayLogs {
             }
 
             existing.insert(dir.clone());
-            let is_earlier_replica = self
-                .is_earlier_replica(image, log_directory, (&dir, found), anywhere)
+            let may_be_earlier = self
+                .may_precede_missing_log(image, log_directory, &dir, found, anywhere)
                 .await;
             if names::is_rescue_dir(&dir) {
                 // The log went on beside it, so it does not explain a missing one.
                 log_directory.note_rescue(dir.clone());
-            } else if !is_earlier_replica {
+            } else if !may_be_earlier {
                 removed.extend(removed_log(&dir, found));
             }
 
             let deleted = self.deleted_log(image, &dir, found);
-            if let Some(deleted) = deleted.as_ref().filter(|_| !is_earlier_replica) {
+            if let Some(deleted) = deleted.as_ref().filter(|_| !may_be_earlier) {
                 log_directory.note_deleted(deleted.clone());
             }
 
@@ -170,11 +170,12 @@ impl StrayLogs {
 
     /// Whether the folder `dir` was deleted or set aside, and a later log of its name may have been here
     /// since, which is in no directory now. Then this folder does not explain its absence.
-    async fn is_earlier_replica(
+    async fn may_precede_missing_log(
         &self,
         image: &Image,
         log_directory: &LogDirectory,
-        (dir, found): (&str, RootEntry),
+        dir: &str,
+        found: RootEntry,
         anywhere: &BTreeSet<String>,
     ) -> bool {
         let Some(name) = removed_log(dir, found).filter(|name| !anywhere.contains(name)) else {
@@ -184,15 +185,18 @@ impl StrayLogs {
             return false;
         };
 
-        match partition_metadata::read(log_directory.disk(), dir).await {
+        let id = partition_metadata::read(log_directory.disk(), dir).await;
+        match (found, id) {
             // The partition has left this node and come back.
-            Ok(Some(id)) if id == topic.id => true,
-            // Unlike a deleted folder, it stays until an operator removes it.
-            Ok(Some(id)) if found == RootEntry::Stray => {
-                !self.is_presumed_deleted(image, &name, id)
+            (_, Ok(Some(id))) if id == topic.id => true,
+            // Such a folder may be months old. Its log lost its recovery point when it was set aside.
+            (RootEntry::Stray, Ok(Some(id))) => {
+                log_directory.points().get(&name) > Offset::ZERO
+                    || !self.is_presumed_deleted(image, &name, id)
             }
-            // The files of a deleted folder may be removed already. It may be of an earlier topic.
-            _ => found == RootEntry::Stray,
+            (RootEntry::Stray, _) => true,
+            // A deleted folder is of an earlier topic, or may be if its files are removed already.
+            _ => false,
         }
     }
 
@@ -455,7 +459,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn logs_that_were_deleted_or_set_aside_are_not_missing() {
+    fn a_folder_that_was_deleted_or_set_aside_names_its_log() {
         let id = "6fa459eaee8a3ca4894edb77e160355e";
         let of = |suffix: &str, found| removed_log(&format!("my.topic-3.{id}-{suffix}"), found);
         assert_eq!(
