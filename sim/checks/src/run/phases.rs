@@ -568,12 +568,14 @@ async fn replace_corrupted_leaders(context: &RunContext, plan: &Plan) -> Result<
         return Ok(());
     }
 
-    let partitions = plan
+    let partitions: Vec<PlanPartition> = plan
         .partitions()
         .chain(plan.group_partitions())
-        .chain(plan.transaction_partitions());
+        .chain(plan.transaction_partitions())
+        .collect();
+    until_followers_have_tried(context, &partitions).await;
+
     for tp in partitions {
-        until_followers_have_tried(context, tp).await;
         for (node, member) in (0..).zip(context.cluster.members()) {
             let since = context.cluster.world.now();
             while member.blocks_isr(tp).await {
@@ -591,18 +593,21 @@ async fn replace_corrupted_leaders(context: &RunContext, plan: &Plan) -> Result<
 
 /// A corrupted log may still wait for its election. Only its followers' fetches then show whether it
 /// keeps them out of the ISR.
-async fn until_followers_have_tried(context: &RunContext, tp: PlanPartition) {
+async fn until_followers_have_tried(context: &RunContext, partitions: &[PlanPartition]) {
     let cluster = &context.cluster;
-    let lacks_leader = || {
-        let partition = cluster.metadata().partition(&tp.topic_name(), tp.index());
-        partition.is_some_and(|partition| partition.leader.is_none())
-    };
-    if !lacks_leader() || !cluster.excuses.now().is_repairing(Some(&tp.to_string())) {
+    let is_corrupted =
+        |tp: &&PlanPartition| cluster.excuses.now().is_repairing(Some(&tp.to_string()));
+    let corrupted = Vec::from_iter(partitions.iter().filter(is_corrupted));
+    if corrupted.is_empty() {
         return;
     }
 
+    let lacks_leader = |tp: &&PlanPartition| {
+        let partition = cluster.metadata().partition(&tp.topic_name(), tp.index());
+        partition.is_some_and(|partition| partition.leader.is_none())
+    };
     let deadline = cluster.world.now() + context.failover();
-    while lacks_leader() && cluster.world.now() < deadline {
+    while corrupted.iter().any(lacks_leader) && cluster.world.now() < deadline {
         cluster.world.sleep(POLL_INTERVAL).await;
     }
     cluster.world.sleep(FIRST_FETCH_TIME).await;
