@@ -387,12 +387,10 @@ impl MetadataUpdates {
             partition.note_following().await;
         }
 
-        let node = self.registration.node_id;
         let change = MetadataChange {
             settings: self.opening.settings.with(settings, id.partition),
             copy: CopyRules::of(&next.image, id),
             elr: registered.elr.clone(),
-            is_eligible: registered.isr.contains(&node) || registered.elr.contains(&node),
             event,
         };
         partition.apply_or_defer(change).await

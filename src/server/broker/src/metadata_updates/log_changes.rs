@@ -211,7 +211,6 @@ impl MetadataUpdates {
                 settings: self.opening.settings.with(settings, id.partition),
                 copy: CopyRules::of(&before.image, id),
                 elr: Vec::new(),
-                is_eligible: false,
                 event: Event::Follow {
                     leader_epoch: registration(before, id).leader_epoch,
                     leader: None,

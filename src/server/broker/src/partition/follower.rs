@@ -135,7 +135,10 @@ impl Partition {
             high_watermark: response.high_watermark,
         };
 
-        let doubt = |state: &mut State| is_in_doubt(state, &writer, leader.log_start);
+        let was_truncated = false;
+        let doubt = |state: &mut State| {
+            is_in_doubt(&state.replica, &writer, leader.log_start, was_truncated)
+        };
 
         // The rare steps are boxed, so that the future of every append is small.
         match verdict {

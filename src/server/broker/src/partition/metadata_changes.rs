@@ -28,8 +28,6 @@ pub(crate) struct MetadataChange {
     pub copy: CopyRules,
     /// The eligible leader replicas.
     pub elr: Vec<NodeId>,
-    /// Whether this replica is in the ISR or the ELR.
-    pub is_eligible: bool,
     /// The leader.
     pub event: Event,
 }

@@ -189,8 +189,6 @@ struct State {
     throttled: Throttled,
     /// The replicas outside the ISR that have all committed records (KIP-966).
     elr: Vec<NodeId>,
-    /// Whether the metadata has this replica in the ISR or the ELR.
-    is_eligible: bool,
     /// The first invariant that the core or the log has broken.
     violation: Option<Violation>,
 
@@ -304,7 +302,6 @@ impl Partition {
             follower_cache: FollowerCache::default(),
             throttled: settings.throttled,
             elr: Vec::new(),
-            is_eligible: false,
             violation: log.violation().cloned(),
             cleanings: Cleanings::default(),
             condition: Condition::new(),
@@ -358,7 +355,6 @@ impl Partition {
             .with(|state| {
                 state.copy.rules = change.copy;
                 state.elr = change.elr;
-                state.is_eligible = change.is_eligible;
             })
             .await;
         self.apply_settings(log, change.settings).await;

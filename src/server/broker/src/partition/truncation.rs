@@ -6,7 +6,7 @@ use std::sync::Arc;
 use milena_log::names::rescue_id;
 use milena_log::{Log, LogError, Removal};
 use milena_probe::{expensive, sometimes};
-use milena_replica::{EpochEnd, FollowerLog, may_hide_divergence, truncation_point};
+use milena_replica::{EpochEnd, FollowerLog, Replica, may_hide_divergence, truncation_point};
 use milena_types::Offset;
 
 use crate::partition::next_step::NextStep;
@@ -22,15 +22,19 @@ pub(super) struct LeaderBounds {
 
 /// Whether `log` may have other records than those that the leader has deleted: see
 /// [`may_hide_divergence`].
-pub(super) fn is_in_doubt(state: &State, log: &Log, leader_start: Offset) -> bool {
-    let replica = &state.replica;
+pub(super) fn is_in_doubt(
+    replica: &Replica,
+    log: &Log,
+    leader_start: Offset,
+    was_truncated: bool,
+) -> bool {
     let end = log.log_end_offset().offset();
     let own = FollowerLog {
         start: log.log_start_offset().offset(),
         end,
         high_watermark: replica.high_watermark().offset(),
         last_epoch: log.epochs().epoch_at(end.plus(-1)),
-        is_eligible: state.is_eligible,
+        was_truncated,
         has_open_transaction: !log.producers().transactions().open().is_empty(),
     };
     may_hide_divergence(own, replica.leader_epoch(), leader_start)
@@ -181,7 +185,9 @@ impl Partition {
 
         // This comes before the core lowers its high watermark, which would hide an unclean
         // election.
-        let doubt = |state: &mut State| is_in_doubt(state, log, leader_start);
+        let was_truncated = true;
+        let doubt =
+            |state: &mut State| is_in_doubt(&state.replica, log, leader_start, was_truncated);
         if self.state.with(doubt).await {
             self.discard_records(log).await;
         }
