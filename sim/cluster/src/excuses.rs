@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use milena_log::names::LEADER_EPOCH_CHECKPOINT;
 use milena_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
@@ -46,6 +47,8 @@ pub struct Excuses {
     kept: BTreeMap<String, Offset>,
     /// The highest offset to which any replica of each log has moved its start.
     starts: BTreeMap<String, Offset>,
+    /// When the disks of each node were last seen to be busy.
+    busy_at: BTreeMap<u16, Duration>,
 }
 
 /// A fact that is no strike.
@@ -69,6 +72,8 @@ pub enum Circumstance {
     Kept(String, Offset),
     /// A replica of this log moves its start to this offset. The model judges whether it may.
     Starts(String, Offset),
+    /// The disks of this node have had much work in the seconds before this time.
+    BusyDisk(u16, Duration),
 }
 
 /// The step in which a node has given up.
@@ -102,6 +107,7 @@ impl Excuses {
             with_broken_metadata_logs: BTreeSet::new(),
             kept: BTreeMap::new(),
             starts: BTreeMap::new(),
+            busy_at: BTreeMap::new(),
         }
     }
 
@@ -129,6 +135,7 @@ impl Excuses {
                 let highest = self.starts.entry(name).or_default();
                 *highest = start.max(*highest);
             }
+            Circumstance::BusyDisk(node, at) => _ = self.busy_at.insert(node, at),
         }
     }
 
@@ -145,7 +152,15 @@ impl Excuses {
             }
             Circumstance::Kept(name, end) => self.kept.get(name) == Some(end),
             Circumstance::Starts(name, start) => self.starts.get(name) >= Some(start),
+            Circumstance::BusyDisk(node, at) => self.busy_at.get(node) >= Some(at),
         }
+    }
+
+    /// Until when a slow disk of `node` may pass for a busy one. Its load is remembered for 32 s.
+    pub fn may_seem_busy_until(&self, node: u16) -> Duration {
+        const REMEMBERED: Duration = Duration::from_secs(32);
+        let busy_at = self.busy_at.get(&node);
+        busy_at.map_or(Duration::ZERO, |at| *at + REMEMBERED)
     }
 
     /// The machine of this cluster that has the host name `name`.
@@ -663,8 +678,6 @@ impl CurrentExcuses {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     const T0: PlanPartition = PlanPartition {
@@ -849,6 +862,15 @@ mod tests {
         };
         assert_eq!(after_deletion("topic retention.ms=100"), Offset(7));
         assert_eq!(after_deletion("topic"), Offset::ZERO);
+    }
+
+    #[test]
+    fn only_a_disk_that_was_busy_may_seem_so_and_only_for_a_while() {
+        let mut excuses = planned(3, "topic");
+        excuses.add(Circumstance::BusyDisk(0, Duration::from_secs(10)));
+
+        assert_eq!(excuses.may_seem_busy_until(0), Duration::from_secs(42));
+        assert_eq!(excuses.may_seem_busy_until(1), Duration::ZERO);
     }
 
     #[test]

@@ -36,6 +36,13 @@ pub(super) async fn watch_sickness<T>(context: &RunContext, writes: impl Future<
         return writes.await;
     };
 
+    let cluster = &context.cluster;
+    let busy_until = cluster.excuses.now().may_seem_busy_until(sick.node());
+    if busy_until > cluster.world.now() {
+        cluster.did("waited until the load of a slow disk was forgotten");
+        cluster.world.sleep_until(busy_until).await;
+    }
+
     let verdict = |is_answered: bool, what: &str| {
         let message = format!(
             "{what} within {SICK_TIMEOUT:?}, although only {} is sick:{}",

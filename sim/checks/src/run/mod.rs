@@ -2,6 +2,7 @@
 //! run.
 
 mod backlogs;
+mod busy_disks;
 mod companions;
 mod first_offset;
 mod groups;

@@ -10,6 +10,7 @@ use milena_types::{NodeId, TopicPartition};
 use milena_world::Node;
 
 use super::backlogs::{self, judge_backlogs};
+use super::busy_disks::SyncRate;
 use super::hindrances::Hindrances;
 use crate::cluster::Cluster;
 use crate::fault::impact::RETRANSMISSION;
@@ -186,6 +187,7 @@ pub(super) fn watch_outages(context: &RunContext) {
     context.cluster.spawn("watch-outages", async move {
         let mut before = Sample::of(&watch.members);
         let mut hindrances = Hindrances::default();
+        let mut sync_rate = SyncRate::of_sick_disk(&watch.context.cluster);
         let mut next_survey = Duration::ZERO;
         loop {
             let now = Sample::of(&watch.members);
@@ -202,6 +204,9 @@ pub(super) fn watch_outages(context: &RunContext) {
             if time >= next_survey {
                 next_survey = time + backlogs::INTERVAL;
                 judge_backlogs(&watch.context);
+                if let Some(sync_rate) = &mut sync_rate {
+                    sync_rate.look();
+                }
             }
             watch.context.cluster.world.sleep(INTERVAL).await;
         }

@@ -60,6 +60,12 @@ pub fn stops_replication(fault: &Fault) -> bool {
     fault.kind == NAME && Sick::read(&fault.args).is_ok_and(is_stopped)
 }
 
+/// Whether `fault` is the sickness in which each sync takes seconds.
+pub fn is_slow_disk(fault: &Fault) -> bool {
+    let is_slow = |sick: Sick| sick.how == Sickness::SlowDisk;
+    fault.kind == NAME && Sick::read(&fault.args).is_ok_and(is_slow)
+}
+
 async fn fall_sick(cluster: Cluster, args: Sick) {
     if cluster.is_healed() {
         return;
