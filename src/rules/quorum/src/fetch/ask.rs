@@ -95,6 +95,11 @@ impl Quorum {
             }
         }
 
+        // A leader that drops connections costs a timeout each time, so all others come first.
+        let silent_leader = self.role.leader_endpoints();
+        servers
+            .sort_by_key(|(_, endpoints)| endpoints.iter().any(|one| silent_leader.contains(one)));
+
         let ready = servers
             .into_iter()
             .find(|(peer, _)| self.connections.is_ready(*peer, now.monotonic));
