@@ -122,10 +122,13 @@ impl DiskWatch {
             }
         }
 
+        // No meter shows this call. If it hung here, a disk whose other users hang while they open
+        // files would never be probed again.
+        let space = self.directory.disk().space();
+        let space = self.runtime.timeout(INTERVAL, space).await;
+        let is_nearly_full = matches!(space, Ok(Ok(space)) if space.free < RESERVE_BYTES);
+
         // An append can also lack an inode, or need more than the last free megabyte.
-        let space = self.directory.disk().space().await;
-        self.directory.take_lack_of_space()
-            || reserve.is_released()
-            || space.is_ok_and(|space| space.free < RESERVE_BYTES)
+        self.directory.take_lack_of_space() || reserve.is_released() || is_nearly_full
     }
 }
