@@ -78,10 +78,6 @@ pub struct FollowerLog {
     pub high_watermark: Offset,
     /// The epoch of the last record.
     pub last_epoch: Option<LeaderEpoch>,
-    /// Whether it was just truncated, because its later records differed from the leader's.
-    pub was_truncated: bool,
-    /// Whether its producer state has an open transaction.
-    pub has_open_transaction: bool,
 }
 
 /// Whether a follower's log may differ from the leader's, although the epochs show no difference.
@@ -93,9 +89,6 @@ pub struct FollowerLog {
 ///
 /// The log is known to be right if its last record came from this leader, or if it is committed
 /// exactly up to its end. A higher high watermark means an unclean election, and proves nothing.
-///
-/// If it ends there without a truncation, it most likely has the leader's records. Its sequences
-/// protect the order of retries, so it keeps them as in Kafka, unless a transaction is open.
 pub fn may_hide_divergence(
     log: FollowerLog,
     leader_epoch: LeaderEpoch,
@@ -103,8 +96,7 @@ pub fn may_hide_divergence(
 ) -> bool {
     let has_only_deleted_records = log.start < log.end && log.end == leader_start;
     let is_confirmed = log.last_epoch == Some(leader_epoch) || log.high_watermark == log.end;
-    let is_risky = log.was_truncated || log.has_open_transaction;
-    has_only_deleted_records && !is_confirmed && is_risky
+    has_only_deleted_records && !is_confirmed
 }
 
 /// What a follower does when its fetch offset is out of the leader's range.
@@ -218,8 +210,6 @@ mod tests {
                 end: Offset(10),
                 high_watermark: Offset(high_watermark),
                 last_epoch: Some(LeaderEpoch(3)),
-                was_truncated: true,
-                has_open_transaction: false,
             };
             may_hide_divergence(log, LeaderEpoch(leader_epoch), Offset(leader_start))
         };
@@ -232,24 +222,6 @@ mod tests {
             !is_in_doubt(8, 4, 9),
             "the leader has checked the last record"
         );
-    }
-
-    #[test]
-    fn a_log_that_was_not_truncated_is_in_doubt_only_with_an_open_transaction() {
-        let is_in_doubt = |has_open_transaction| {
-            let log = FollowerLog {
-                start: Offset(0),
-                end: Offset(10),
-                high_watermark: Offset(8),
-                last_epoch: Some(LeaderEpoch(3)),
-                was_truncated: false,
-                has_open_transaction,
-            };
-            may_hide_divergence(log, LeaderEpoch(4), Offset(10))
-        };
-
-        assert!(!is_in_doubt(false));
-        assert!(is_in_doubt(true));
     }
 
     #[test]

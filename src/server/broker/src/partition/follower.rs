@@ -135,10 +135,7 @@ impl Partition {
             high_watermark: response.high_watermark,
         };
 
-        let was_truncated = false;
-        let doubt = |state: &mut State| {
-            is_in_doubt(&state.replica, &writer, leader.log_start, was_truncated)
-        };
+        let doubt = |state: &mut State| is_in_doubt(&state.replica, &writer, leader.log_start);
 
         // The rare steps are boxed, so that the future of every append is small.
         match verdict {

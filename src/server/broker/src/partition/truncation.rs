@@ -22,20 +22,13 @@ pub(super) struct LeaderBounds {
 
 /// Whether `log` may have other records than those that the leader has deleted: see
 /// [`may_hide_divergence`].
-pub(super) fn is_in_doubt(
-    replica: &Replica,
-    log: &Log,
-    leader_start: Offset,
-    was_truncated: bool,
-) -> bool {
+pub(super) fn is_in_doubt(replica: &Replica, log: &Log, leader_start: Offset) -> bool {
     let end = log.log_end_offset().offset();
     let own = FollowerLog {
         start: log.log_start_offset().offset(),
         end,
         high_watermark: replica.high_watermark().offset(),
         last_epoch: log.epochs().epoch_at(end.plus(-1)),
-        was_truncated,
-        has_open_transaction: !log.producers().transactions().open().is_empty(),
     };
     may_hide_divergence(own, replica.leader_epoch(), leader_start)
 }
@@ -185,9 +178,7 @@ impl Partition {
 
         // This comes before the core lowers its high watermark, which would hide an unclean
         // election.
-        let was_truncated = true;
-        let doubt =
-            |state: &mut State| is_in_doubt(&state.replica, log, leader_start, was_truncated);
+        let doubt = |state: &mut State| is_in_doubt(&state.replica, log, leader_start);
         if self.state.with(doubt).await {
             self.discard_records(log).await;
         }
